@@ -11,6 +11,7 @@ import {
   packagesAreImportedByName,
   pureImportsPure,
   sqliteIsLoadedInOnePlace,
+  storesOpenInOneFile,
 } from "./tidy/imports.js";
 import {
   filesAreShort,
@@ -118,6 +119,12 @@ const HOUSE_RULES: readonly Held[] = [
       ["global/src/features.ts", `export { dns } from "@patina/features/dns";`],
       ["packages/features/src/dns/feature.ts", `import { a } from "../context.js";\nimport { b } from "./b.js";`],
     ],
+  },
+  {
+    sentence: "stores of checkpoints are opened in one file",
+    rule: storesOpenInOneFile,
+    bad: [["ops/cli/src/main.ts", `import { openCheckpointStore } from "@patina/checkpoint";`]],
+    good: [["packages/recovery/src/store/open-store.ts", `import { openCheckpointStore } from "@patina/checkpoint";`]],
   },
   {
     sentence: "time is read in one file",

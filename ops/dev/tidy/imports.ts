@@ -3,7 +3,8 @@
  * that a simulation can run the production classes.
  */
 import { dirname, join } from "node:path/posix";
-import { type Finding, type Import, importsOf, type Rule, type Source } from "./source.js";
+import ts from "typescript";
+import { type Finding, findInTree, type Import, importsOf, type Rule, type Source } from "./source.js";
 
 /** From the lowest layer up. */
 const LAYERS: readonly (readonly string[])[] = [
@@ -127,3 +128,17 @@ function unitNamed(module: string): string | undefined {
 function layerOf(unit: string): number {
   return LAYERS.findIndex((units) => units.includes(unit) || units.includes(unit.split("/", 1)[0] ?? ""));
 }
+
+const OPENS_STORES = "packages/recovery/src/store/open-store.ts";
+
+/** A second way to a store would go around its guards. */
+export const storesOpenInOneFile: Rule = (source) => {
+  const isFree =
+    source.path === OPENS_STORES || source.unit === "checkpoint" || /\.test\.ts$|\/testing\//.test(source.path);
+  if (isFree) return [];
+  return findInTree(source, (node) =>
+    ts.isImportSpecifier(node) && (node.propertyName ?? node.name).text === "openCheckpointStore"
+      ? `open a store with openFleetStore, or with ${OPENS_STORES}`
+      : undefined,
+  );
+};

@@ -45,7 +45,7 @@ export { DEFAULT_LIMITS } from "./limits.js";
 export { type CheckpointFacts, chunkKeyOf, type Manifest, manifestHoldings } from "./manifest/manifest.js";
 export { MemoryObjectStore } from "./memory/memory-object-store.js";
 export type { ObjectStore } from "./object-store.js";
-export { type CheckpointStore, openCheckpointStore, openObjectStore } from "./open-object-store.js";
+export { type CheckpointStore, openCheckpointStore, openKeyRecords, openObjectStore } from "./open-object-store.js";
 export { type Proof, readProofs, recordProof } from "./proof/proof.js";
 export { RETENTION_POLICIES, type RetentionName } from "./retention/policy.js";
 export type { OnProgress, Progress } from "./progress.js";
@@ -71,7 +71,14 @@ export {
   textOfKeyRing,
   withNewKey,
 } from "./sealing/key-ring.js";
-export { isRotated, KEY_COPIES, keyCopiesIn, retireOldKeys, rewrapStoreKey } from "./sealing/store-key.js";
+export {
+  findStoreKey,
+  isRotated,
+  KEY_COPIES,
+  keyCopiesIn,
+  retireOldKeys,
+  rewrapStoreKey,
+} from "./sealing/store-key.js";
 export {
   type Arrival,
   arrivalAt,
@@ -82,7 +89,7 @@ export {
   unfinishedMove,
 } from "./moving/move-records.js";
 export { type Copied, StoreCopy } from "./moving/store-copy.js";
-export { listAllCheckpoints } from "./manifest/whole-store.js";
+export { hasCheckpoints, listAllCheckpoints } from "./manifest/whole-store.js";
 export { packInCallingThread, unpackInCallingThread } from "./taking/chunking.js";
 export { takeCheckpoint } from "./taking/take.js";
 export { markUnrestorable, verifyCheckpoint, type VerifyReport } from "./restoring/verify.js";

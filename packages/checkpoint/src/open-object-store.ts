@@ -82,6 +82,11 @@ export async function openCheckpointStore(
   return new SealedObjectStore(objects, { ring, rereadRing, entropy, onKeyChanged });
 }
 
+/** The store without its seal, for the records of its key. A store that is marked as moved is refused here too. */
+export function openKeyRecords(url: string): ObjectStore {
+  return new FencedObjectStore(openObjectStore(url));
+}
+
 function directoryOf(url: string): string {
   const directory = pathOf(url);
   const [cutAt] = /[#?]/.exec(url) ?? [];

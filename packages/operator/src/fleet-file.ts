@@ -35,7 +35,13 @@ const fleetSchema = z.object({
 });
 
 export type FleetAgent = z.infer<typeof agent>;
-export type Fleet = z.infer<typeof fleetSchema>;
+export type Fleet = z.infer<typeof fleetSchema> & {
+  /**
+   * Set by discovery for clusters that are down, whose store is only remembered: the stores that running agents or the fleet's directory
+   * name today. A move may have put one of them in its place.
+   */
+  successors?: Readonly<Record<string, readonly { readonly store: string; readonly keyFile: string | undefined }[]>>;
+};
 
 /** The name of the global tier's cluster. */
 export const GLOBAL_CLUSTER = "global";

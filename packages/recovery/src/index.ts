@@ -7,7 +7,7 @@
  *   drill/         test restores
  *   restoring/     how an agent starts from a checkpoint
  *   procedures/    an operator's restore and rollback of a whole cluster
- *   store/         which store and key an agent uses, and moving a fleet to others
+ *   store/         opening a store, which one an agent uses, and moving a fleet to others
  *   rewrite/       gives rows of a running cluster an earlier state, through their owners
  *   undo/          reads a checkpoint for that, or exports it
  *   salvage/       reads salvage files for that, and reports them at their agent
@@ -19,8 +19,10 @@ export { restoreIfNecessary, startCheckpoints } from "./open.js";
 export { futureStampsFault } from "./future-stamps.js";
 export { keepFleetMark, refuseForeignDatabase } from "./own-database.js";
 export { claimantOf, PLAINTEXT } from "./claimant.js";
-export { askAgents, refuseForeignStore } from "./procedures/agents.js";
-export { checkpointStoreOf, openSource, openStore, testRestorePrefix } from "./procedures/checkpoint-store.js";
+export { askAgents } from "./procedures/agents.js";
+export { testRestorePrefix } from "./procedures/checkpoint-store.js";
+export { locateFleetStore, openFleetStore } from "./procedures/fleet-store.js";
+export { type KeyOwner, refuseUnusedStore, storesOf } from "./procedures/rotation-guard.js";
 export type { RestoreCluster, RestoredCluster } from "./procedures/request.js";
 export { readmitRegion, restoreCluster } from "./procedures/restore-cluster.js";
 export { answersRouters } from "./procedures/routers.js";
@@ -42,10 +44,11 @@ export { dismissFile, type HeldFile, heldFiles, type Source } from "./salvage/so
 export { exportCheckpoint } from "./undo/export.js";
 export { undoRegion } from "./undo/undo.js";
 export { AgentStore } from "./store/agent-store.js";
+export { openSource, openStore } from "./store/open-store.js";
 export { keyUsers } from "./store/key-users.js";
 export { surveyFleet } from "./store/survey.js";
 export { fillNewStore, switchAgents } from "./store/move-store.js";
-export { keyFileNameIn, storeLocationOf } from "./store/store-setting.js";
+export { keyFileNameIn, type StoreLocation, storeLocationOf } from "./store/store-setting.js";
 export { eventOfRestore, type Restored } from "./restoring/restore-event.js";
 export type { RestorePlan } from "./procedures/request.js";
 export { confirmByStore } from "./lost-writes/store-witness.js";

@@ -1,39 +1,23 @@
 /** Connects an agent with the object store of its checkpoints: before its data directory is opened, and once it runs. */
 import type { AppError } from "@patina/base";
-import { DEFAULT_S3_LIMITS, type ObjectStore, openCheckpointStore, type S3Limits } from "@patina/checkpoint";
+import type { ObjectStore } from "@patina/checkpoint";
 import type { DataDir } from "@patina/data-dir";
 import type { Credentials } from "@patina/security";
 import type { SqliteStore } from "@patina/store";
-import { newBytes, systemNow } from "@patina/system";
+import { systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import { claimantOf } from "./claimant.js";
 import type { RunningAgent } from "./running-agent.js";
-import type { CheckpointConfig, RecoveryConfig } from "./config.js";
+import type { RecoveryConfig } from "./config.js";
 import type { Start } from "./restoring/prepare-data-dir.js";
 import type { Restored } from "./restoring/restore-event.js";
 import { prepareOrWait } from "./restoring/wait-for-restorable.js";
 import { CheckpointService, type StoreAtStart } from "./service.js";
+import { openStore } from "./store/open-store.js";
 import type { StoreLocation } from "./store/store-setting.js";
 
 /** How long an agent with data waits at its start to hear of a newer generation. `GenerationWatch` goes on asking while it serves. */
 const LOOK_WITHIN_MS = 3000;
-
-/**
- * By default, requests do not wait for a store that is down: callers of the API want an answer, and the next delta is seconds away.
- * Bases and restores have much to lose, and open the store with its own limits.
- */
-async function openCheckpoints(
-  { store, key_file: keyFile }: Pick<CheckpointConfig, "store" | "key_file">,
-  s3Limits: Partial<S3Limits> = { outageMs: 0 },
-): Promise<ObjectStore> {
-  return openCheckpointStore(store, {
-    wallMs: () => systemNow().wallMs,
-    keyFile,
-    readsKeyLater: true,
-    entropy: newBytes,
-    s3Limits,
-  });
-}
 
 /** Restores the data directory if necessary. */
 export async function restoreIfNecessary(
@@ -45,8 +29,9 @@ export async function restoreIfNecessary(
   let restored: Restored | undefined;
   let damageAtStart: string | undefined;
   let whyUnread: string | undefined;
+  const { store, key_file: keyFile } = config.checkpoint ?? {};
   const generation = await prepareOrWait({
-    objects: config.checkpoint && (await openCheckpoints(config.checkpoint, DEFAULT_S3_LIMITS)),
+    objects: store === undefined ? undefined : await openStore({ store, keyFile }, { readsKeyLater: true }),
     cluster: config.cluster.name,
     claimant: claimantOf(credentials),
     seeds: config.gossip.seeds,
@@ -91,7 +76,7 @@ export function startCheckpoints(
   const service = new CheckpointService({
     ...rest,
     objects,
-    openAfresh: async () => openCheckpoints({ store: location.store, key_file: location.keyFile }),
+    openAfresh: async () => openStore(location, { patience: "short", readsKeyLater: true }),
     claimant: () => claimantOf(watch?.credentials),
     location,
     retention: retention === "none" ? undefined : retention,

@@ -28,7 +28,7 @@ async function adopt(
       hint: `Name the certificate of the cluster's authority, such as patina-fleet/authorities/${cluster}/ca.crt.`,
     });
   }
-  const objects = await openStore(url, keyFile);
+  const objects = await openStore({ store: url, keyFile });
   await claimStore(objects, cluster, claimant, true);
   note(
     `This fleet may now write the checkpoints of ${cluster} in ${objects.url}. No agent of the former fleet may still use them.`,

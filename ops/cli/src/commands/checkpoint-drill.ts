@@ -2,7 +2,7 @@
 import { listCheckpoints, type Manifest, type Proof, readProofs, verifyCheckpoint } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { Fleet } from "@patina/operator";
-import { checkpointStoreOf } from "@patina/recovery";
+import { openFleetStore } from "@patina/recovery";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable, seconds } from "../output.js";
@@ -88,7 +88,7 @@ export async function info(options: ClusterFlags): Promise<void> {
 }
 
 async function infoOf(fleet: Fleet, cluster: string): Promise<Info> {
-  const objects = await checkpointStoreOf(fleet, cluster);
+  const objects = await openFleetStore(fleet, cluster);
   const noted = await notesOf(fleet, cluster);
   const nowMs = await objects.now();
   const listed = await listCheckpoints(objects, cluster);

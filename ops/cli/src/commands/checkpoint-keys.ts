@@ -1,27 +1,37 @@
 /** `patina checkpoint keygen` and `rotate-key`: the key file of a signed or encrypted store. */
-import { existsSync } from "node:fs";
+import { existsSync, realpathSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
 import { AppError, asAppError, must } from "@patina/base";
 import {
+  findStoreKey,
+  hasCheckpoints,
   isRotated,
   KEY_COPIES,
   keyCopiesIn,
   type KeyRing,
   newKeyRing,
-  openObjectStore,
+  openKeyRecords,
   readKeyRing,
   retireOldKeys,
   rewrapStoreKey,
   textOfKeyRing,
   withNewKey,
 } from "@patina/checkpoint";
-import { type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
-import { keyUsers, surveyFleet } from "@patina/recovery";
+import { type Fleet, GLOBAL_CLUSTER, useCaller } from "@patina/operator";
+import { type KeyOwner, keyUsers, locateFleetStore, refuseUnusedStore, storesOf, surveyFleet } from "@patina/recovery";
 import { newBytes, writeSecret } from "@patina/system";
 import type { Command } from "commander";
+import { fleetInFiles } from "../contexts/fleet-files.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
 import { note } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+
+interface RotateFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
+  readonly keyFile?: string;
+  readonly retire?: boolean;
+  readonly force?: boolean;
+}
 
 export function addCheckpointKeys(checkpoint: Command): void {
   checkpoint
@@ -32,8 +42,8 @@ export function addCheckpointKeys(checkpoint: Command): void {
     .action(keygen);
   destructive(withCommon(checkpoint.command("rotate-key")), { onlyWith: "retire" })
     .description("add a new key to a key file and to the store")
-    .argument("<url>", "the store")
-    .requiredOption("--key-file <file>", "the store's key file, which receives the new key")
+    .argument("[url]", "the store (default: the fleet's)")
+    .option("--key-file <file>", "the store's key file, which receives the new key (default: the fleet's)")
     .option("--retire", "delete the old keys, here and in the store, instead of adding a new one")
     .option("--force", "with --retire: go on although agents lack the new key, or do not answer")
     .action(rotate);
@@ -53,16 +63,21 @@ function keygen(file: string, { encrypt }: { encrypt?: boolean }): void {
  * Writes the key file before the store, so that the file always opens the store. If a run is killed in between, the next run
  * completes the rotation and creates no further key.
  */
-async function rotate(
-  url: string,
-  options: CommonOptions & DestructiveFlags & { keyFile: string; retire?: boolean; force?: boolean },
-): Promise<void> {
-  const { keyFile, retire = false } = options;
-  const objects = openObjectStore(url);
+async function rotate(given: string | undefined, options: RotateFlags): Promise<void> {
+  const { url, keyFile } = await toRotate(given, options);
+  const objects = openKeyRecords(url);
   const ring = await readKeyRing(keyFile);
   const isFinished = await isRotated(objects, ring);
-  if (retire) {
-    if (!isFinished) throw unfinished(url, keyFile);
+  if (options.retire === true && !isFinished) throw unfinished(url, keyFile);
+  const isOpened = (await findStoreKey(objects, ring)) !== undefined;
+  const owner = await ownerOf(keyFile, options);
+  if (owner !== undefined) await refuseUnusedStore(objects, ring, owner);
+  if (!(await hasCheckpoints(objects)))
+    note(
+      `${url} has no checkpoints. If ${keyFile} is the key of another store, stop: --retire would lock you out of that one.`,
+    );
+  if (options.retire === true) {
+    if (!isOpened) throw unfinished(url, keyFile);
     const fleet = await namedFleet(options);
     if (options.force !== true) await refuseNeededKey(objects.url, ring, fleet);
     const old = ring.keys.slice(1).map(({ id }) => id);
@@ -86,6 +101,54 @@ async function rotate(
   );
 }
 
+/** What the command line leaves out is the fleet's. */
+async function toRotate(url: string | undefined, options: RotateFlags): Promise<{ url: string; keyFile: string }> {
+  if (url !== undefined && options.keyFile !== undefined) return { url, keyFile: options.keyFile };
+  const fleet =
+    (await directoryWith(options.keyFile)) ??
+    (await fleetOf(options).catch((thrown: unknown) => {
+      throw url !== undefined && asAppError(thrown).code === "fleet-unknown" ? noKeyFile() : thrown;
+    }));
+  const located = await Promise.all(
+    [GLOBAL_CLUSTER, ...Object.keys(fleet.regions)].map(async (it) => locateFleetStore(fleet, it)),
+  );
+  const [stores, first] = [new Set(located.map(({ store }) => store)), must(located[0], "the global tier's store")];
+  if (url === undefined && stores.size > 1)
+    throw new AppError("bad-request", `the fleet has several stores: ${[...stores].join(", ")}`, {
+      hint: "Name each in turn.",
+    });
+  const keyFile = options.keyFile ?? first.keyFile;
+  if (keyFile === undefined) throw noKeyFile();
+  return { url: url ?? first.store, keyFile };
+}
+
+function noKeyFile(): AppError {
+  return new AppError("bad-request", "--key-file is missing, and no fleet's directory has a key", {
+    hint: "Name the store's key file, or the directory with --fleet. `patina fleet move-store` gives a plain store's fleet a key.",
+  });
+}
+
+/** The fleet whose directory has this file as its present key. */
+async function directoryWith(keyFile: string | undefined): Promise<Fleet | undefined> {
+  if (keyFile === undefined || !existsSync(keyFile)) return undefined;
+  for (const path of [keyFile, realpathSync(keyFile)]) {
+    if (basename(path) !== "checkpoint-key.json" || !existsSync(join(dirname(path), "fleet.json"))) continue;
+    const fleet = await fleetInFiles(dirname(path));
+    if (fleet.checkpoint_key_file === undefined || realpathSync(fleet.checkpoint_key_file) !== realpathSync(path))
+      continue;
+    useCaller(fleet, process.env);
+    return fleet;
+  }
+  return undefined;
+}
+
+/** Adding a key needs no fleet, so one that cannot be found has no say. `--retire` reports that error later. */
+async function ownerOf(keyFile: string, options: RotateFlags): Promise<KeyOwner | undefined> {
+  const directory = await directoryWith(keyFile);
+  const fleet = directory ?? (await fleetOf(options).catch(() => undefined));
+  return fleet && { fleet, isCertain: directory !== undefined };
+}
+
 async function namedFleet(options: CommonOptions & { force?: boolean }): Promise<Fleet | undefined> {
   return fleetOf(options).catch((thrown: unknown) => {
     const isUnnamed = asAppError(thrown).code === "fleet-unknown" && options.fleet === undefined;
@@ -96,8 +159,7 @@ async function namedFleet(options: CommonOptions & { force?: boolean }): Promise
 
 async function refuseNeededKey(url: string, { keys }: KeyRing, fleet: Fleet | undefined): Promise<void> {
   if (fleet === undefined) return note("No agent was asked for its keys, since no fleet is named.");
-  const stores = [fleet.checkpoints ?? [], Object.values(fleet.checkpoints_by_cluster ?? {})].flat();
-  const isNamed = stores.some((it) => openObjectStore(it).url === url);
+  const isNamed = storesOf(fleet).includes(url);
   const { lacking, unknown } = keyUsers(
     await surveyFleet(fleet),
     keys.map(({ id }) => id),
@@ -116,10 +178,10 @@ async function refuseNeededKey(url: string, { keys }: KeyRing, fleet: Fleet | un
 
 /** Not a finding, since every checkpoint can be read, and stores of earlier releases have only one record. */
 export async function noteKeyCopies(fleet: Fleet, clusters: readonly string[]): Promise<void> {
-  if (fleet.checkpoint_key_file === undefined) return;
-  const ring = await readKeyRing(fleet.checkpoint_key_file);
-  for (const url of new Set(clusters.flatMap((it) => fleet.checkpoints_by_cluster?.[it] ?? fleet.checkpoints ?? []))) {
-    const { intactAtMs, damaged, newest } = await keyCopiesIn(openObjectStore(url), ring);
+  const located = await Promise.all(clusters.map(async (it) => locateFleetStore(fleet, it)));
+  for (const [url, keyFile] of new Map(located.map((it) => [it.store, it.keyFile]))) {
+    if (keyFile === undefined) continue;
+    const { intactAtMs, damaged, newest } = await keyCopiesIn(openKeyRecords(url), await readKeyRing(keyFile));
     if (newest === 0 || intactAtMs.length === KEY_COPIES) continue;
     const which = damaged.length === 0 ? "" : ` (damaged: ${damaged.join(", ")})`;
     note(

@@ -1,7 +1,7 @@
 /** `patina checkpoint prune`: shows which checkpoints the retention policy deletes, and why. `--yes` deletes them. */
 import { AppError, EXIT } from "@patina/base";
 import { prune, type PruneReport, RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
-import { askAgents, checkpointStoreOf, refuseForeignStore } from "@patina/recovery";
+import { askAgents, openFleetStore } from "@patina/recovery";
 import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -43,10 +43,9 @@ async function run(options: PruneFlags): Promise<void> {
   );
   const reports: PruneReport[] = [];
   for (const cluster of clustersOf(fleet, options)) {
-    const objects = await checkpointStoreOf(fleet, cluster);
-    // A pruner may have no right to record a claim.
-    const asking = { cluster, claimant: operatorClaimant(fleet, cluster), isDryRun: true };
-    if (yes) await refuseForeignStore(asking, objects, await askAgents(fleet, cluster));
+    const claimant = operatorClaimant(fleet, cluster);
+    const change = yes ? ({ work: "prune", claimant, running: await askAgents(fleet, cluster) } as const) : undefined;
+    const objects = await openFleetStore(fleet, cluster, { change });
     const notes = await notesOf(fleet, cluster);
     if (notes === undefined && yes && !force) throw unasked(cluster);
     const noted = (notes ?? []).map(({ manifest }) => manifest);

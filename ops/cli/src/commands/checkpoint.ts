@@ -19,7 +19,7 @@ import {
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { Fleet } from "@patina/operator";
-import { checkpointStoreOf, openStore, restoreAside, testRestorePrefix, verifyByRestore } from "@patina/recovery";
+import { openFleetStore, openStore, restoreAside, testRestorePrefix, verifyByRestore } from "@patina/recovery";
 import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -116,12 +116,12 @@ async function list(url: string | undefined, options: ClusterFlags & { keyFile?:
 async function listOfFleet(options: ClusterFlags): Promise<Map<string, CatalogEntry[]>> {
   const [fleet, byCluster] = [await fleetOf(options), new Map<string, CatalogEntry[]>()];
   for (const cluster of clustersOf(fleet, options))
-    byCluster.set(cluster, await listCheckpoints(await checkpointStoreOf(fleet, cluster), cluster));
+    byCluster.set(cluster, await listCheckpoints(await openFleetStore(fleet, cluster), cluster));
   return byCluster;
 }
 
 async function listAt(url: string, options: ClusterFlags & { keyFile?: string }): Promise<Map<string, CatalogEntry[]>> {
-  const objects = await openStore(url, options.keyFile);
+  const objects = await openStore({ store: url, keyFile: options.keyFile });
   const cluster = options.global === true ? "global" : options.region;
   return cluster === undefined
     ? listAllCheckpoints(objects)
@@ -147,7 +147,7 @@ async function verify(id: string, options: ClusterFlags & { quick?: boolean }): 
   const clusters = isOne ? [(await find(fleet, id, options)).cluster] : clustersOf(fleet, options);
   const reports = [];
   for (const cluster of clusters) {
-    const objects = listedOnce(await checkpointStoreOf(fleet, cluster), cluster);
+    const objects = listedOnce(await openFleetStore(fleet, cluster), cluster);
     const lost = options.quick === true ? await lostOf(fleet, cluster, objects) : [];
     const ask = async (): Promise<VerifyReport> =>
       options.quick === true
@@ -214,7 +214,7 @@ function reportText(id: string, { cluster, chain, objects, findings, spared }: C
 async function find(fleet: Fleet, id: string, options: ClusterFlags): Promise<{ cluster: string; manifest: Manifest }> {
   let unknown: AppError | undefined;
   for (const cluster of clustersOf(fleet, options)) {
-    const objects = await checkpointStoreOf(fleet, cluster);
+    const objects = await openFleetStore(fleet, cluster);
     try {
       return { cluster, manifest: await readManifest(objects, cluster, id) };
     } catch (thrown) {

@@ -3,7 +3,7 @@ import { type Fleet, hasLocalFleet, noteEntrance, useCaller } from "@patina/oper
 import { type Command, Option } from "commander";
 import { contextUrl } from "../contexts/contexts.js";
 import { discoverFleet } from "../contexts/discover.js";
-import { fleetInFiles, keyFileBeside } from "../contexts/fleet-files.js";
+import { fleetInFiles, storeBeside, withStoreOf } from "../contexts/fleet-files.js";
 import type { OutputFormat } from "../output.js";
 import { outputOption } from "./output-option.js";
 
@@ -34,8 +34,9 @@ export async function fleetOf({ fleet, addr }: CommonOptions): Promise<Fleet> {
   const found = named === undefined ? await fleetInFiles(fleet) : await discoverFleet(named);
   useCaller(found, process.env);
   noteEntrance(found);
-  const own = named === undefined ? found.checkpoint_key_file : keyFileBeside(process.env["PATINA_IDENTITY"], found);
-  return { ...found, checkpoint_key_file: process.env["PATINA_CHECKPOINT_KEY_FILE"] ?? own };
+  const keyFile = process.env["PATINA_CHECKPOINT_KEY_FILE"];
+  if (named === undefined) return { ...found, checkpoint_key_file: keyFile ?? found.checkpoint_key_file };
+  return withStoreOf(await storeBeside(process.env["PATINA_IDENTITY"], found), found, keyFile);
 }
 
 /** For a flag that may be repeated. */

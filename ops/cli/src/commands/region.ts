@@ -90,7 +90,9 @@ async function restore(cluster: string, options: RestoreFlags): Promise<void> {
   const { from, replace, dryRun, output } = options;
   if (from === REGIONS && cluster === GLOBAL_CLUSTER) return rollback(cluster, options);
   const source =
-    options.source === undefined ? undefined : await openSource(options.source, options.sourceKeyFile, note);
+    options.source === undefined
+      ? undefined
+      : await openSource({ store: options.source, keyFile: options.sourceKeyFile }, note);
   const mode = replace === true ? "replace" : "restore";
   const { result, took, moves } = await run({ cluster, action: "restore" }, options, async (common) =>
     restoreCluster({ ...common, from, source, mode, reason: "restore" }),
@@ -144,7 +146,8 @@ async function run(
   const { store, dryRun, output, reason } = options;
   const began = systemNow().monotonicMs;
   const found = await fleetOf(options);
-  const fleet = store === undefined ? found : { ...found, checkpoints_by_cluster: { [cluster]: store } };
+  const fleet =
+    store === undefined ? found : { ...found, checkpoints_by_cluster: { [cluster]: store }, successors: {} };
   const progress = restoreProgress(output);
   const result = await procedure({
     fleet,

@@ -84,7 +84,13 @@ export async function discoverFleet(url: string): Promise<Fleet> {
     ...(checkpoints === undefined ? {} : { checkpoints, checkpoints_by_cluster: Object.fromEntries(stores) }),
   };
   if (!isDeepStrictEqual(fleet, before)) rememberFleet(api, fleet);
-  return fleet;
+  return { ...fleet, successors: successorsIn([global, ...regions]) };
+}
+
+function successorsIn(clusters: readonly Cluster[]): NonNullable<Fleet["successors"]> {
+  const inUse = new Set(clusters.flatMap(({ answered, store }) => (answered === undefined ? [] : (store ?? []))));
+  const down = clusters.filter(({ answered }) => answered === undefined);
+  return Object.fromEntries(down.map(({ name }) => [name, [...inUse].map((store) => ({ store, keyFile: undefined }))]));
 }
 
 /** An agent behind a tunnel or a published port advertises an address that leads nowhere from here, or elsewhere. The given one then serves. */

@@ -2,7 +2,9 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { type Fleet, readFleet } from "@patina/operator";
+import type { StoreLocation } from "@patina/recovery";
 import { readJsonFile } from "@patina/system";
+import { directoryOf } from "./fleet-dir.js";
 
 /** Without `path`: the fleet of `npm start`. Throws like `readFleet`. */
 export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
@@ -17,11 +19,25 @@ export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
   return new FleetDir(dirname(file)).agents();
 }
 
-/** The store's key in the fleet's directory that has these certificates, if that directory names the store which the agents use. */
-export function keyFileBeside(identity: string | undefined, { checkpoints }: Fleet): string | undefined {
-  if (identity === undefined || checkpoints === undefined) return undefined;
+/** The store and its key in the fleet's directory that has these certificates, if that is the directory of this running fleet. */
+export async function storeBeside(identity: string | undefined, fleet: Fleet): Promise<StoreLocation | undefined> {
+  if (identity === undefined) return undefined;
   const [key, plan] = [join(identity, "../checkpoint-key.json"), join(identity, "../fleet.json")];
-  if (!existsSync(key) || !existsSync(plan)) return undefined;
-  const { checkpoints: named } = Object(readJsonFile(plan, { code: "config-invalid" })) as { checkpoints?: unknown };
-  return named === checkpoints ? key : undefined;
+  const [keyFile, isAnyDown] = [existsSync(key) ? key : undefined, Object.keys(fleet.successors ?? {}).length > 0];
+  if (!existsSync(plan) || (keyFile === undefined && !isAnyDown)) return undefined;
+  const { checkpoints: store } = Object(readJsonFile(plan, { code: "config-invalid" })) as { checkpoints?: unknown };
+  if (typeof store !== "string") return undefined;
+  const isOwn = store === fleet.checkpoints || (isAnyDown && (await directoryOf(fleet, dirname(plan))) !== undefined);
+  return isOwn ? { store, keyFile } : undefined;
+}
+
+/** Adds to a discovered fleet what its agents do not tell: the key, and the store of its directory. `givenKey` comes first. */
+export function withStoreOf(directory: StoreLocation | undefined, fleet: Fleet, givenKey: string | undefined): Fleet {
+  const keyOf = (store: string | undefined): string | undefined =>
+    givenKey ?? (store === directory?.store ? directory?.keyFile : undefined);
+  const successors = Object.entries(fleet.successors ?? {}).map(([cluster, named]) => {
+    const stores = new Set([...named, directory ?? []].flat().map(({ store }) => store));
+    return [cluster, [...stores].map((store) => ({ store, keyFile: keyOf(store) }))] as const;
+  });
+  return { ...fleet, checkpoint_key_file: keyOf(fleet.checkpoints), successors: Object.fromEntries(successors) };
 }

@@ -93,6 +93,7 @@ patina checkpoint export s3://bucket/patina iad.db --region iad --at latest
 patina checkpoint prune --region iad --yes
 patina checkpoint doctor s3://bucket/patina
 patina checkpoint keygen store.key --encrypt
+patina checkpoint rotate-key --fleet patina-fleet
 patina checkpoint rotate-key s3://bucket/patina --key-file store.key
 patina checkpoint adopt s3://bucket/patina --region iad --ca patina-fleet/authorities/iad/ca.crt
 patina salvage list --region iad

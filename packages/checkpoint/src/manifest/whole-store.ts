@@ -15,3 +15,8 @@ export async function listAllCheckpoints(objects: ObjectStore): Promise<Map<stri
   }
   return byCluster;
 }
+
+/** Whether any cluster has written to the store. Needs no key. */
+export async function hasCheckpoints(objects: ObjectStore): Promise<boolean> {
+  return (await objects.list("v1/", { most: 1 })).length > 0;
+}

@@ -48,7 +48,7 @@ export async function markMoved(former: ObjectStore, to: string): Promise<void> 
 export function movedError({ url }: Pick<ObjectStore, "url">, { to }: Mark): AppError {
   const where = to === undefined ? "another store" : printable(to);
   return new AppError("object-store-moved", `${url} is marked as moved to ${where}, so its checkpoints may be old`, {
-    hint: `If you have moved the fleet, use its present directory, and run \`patina fleet move-store\` again or join this host with a new file. If not, somebody else has written the mark: delete ${MARKS.join(" and ")}.`,
+    hint: `If you have moved the fleet, use its present directory with --fleet, and run \`patina fleet move-store\` again or join this host with a new file. If not, somebody else has written the mark: delete ${MARKS.join(" and ")}.`,
     details: { store: url, ...(to === undefined ? {} : { to }) },
   });
 }

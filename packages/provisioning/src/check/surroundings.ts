@@ -72,7 +72,7 @@ export async function checkStore(
   if (checkpoint === undefined) return [note("checkpoint store", "there is none, so a lost region cannot be restored")];
   const { retention } = checkpoint;
   const { store, keyFile } = await storeLocationOf({ node_dir, checkpoint, gossip: members?.gossip });
-  const objects = await openStore(store, keyFile);
+  const objects = await openStore({ store, keyFile });
   if (store.startsWith("file:") && !existsSync(fileURLToPath(store))) {
     const hint = "Create it on a volume that all agents of the cluster share.";
     return [problem("checkpoint store", `checkpoint.store: ${store} does not exist`, hint)];

@@ -5,8 +5,8 @@
 import { keepRecords, listedOnce, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/operator";
-import { askAgents, type AskedAgent, refuseForeignStore, refuseUnfit, tellAgents } from "./agents.js";
-import { checkpointStoreOf, readOnly } from "./checkpoint-store.js";
+import { askAgents, type AskedAgent, refuseUnfit, tellAgents } from "./agents.js";
+import { openFleetStore } from "./fleet-store.js";
 import { interruptedPlan, markFinished, nextGeneration, openNextGeneration } from "./generations.js";
 import { startLocalAgents } from "./local-agents.js";
 import { storeOpening, withOpening } from "./opening.js";
@@ -14,21 +14,16 @@ import { planOf } from "./plan.js";
 import { presentMs, refuseFutureTime, storeIfAhead } from "./present-stamps.js";
 import type { RestoreCluster, RestoredCluster, RestorePlan } from "./request.js";
 import { waitForRouters } from "./routers.js";
-import { refuseOtherStore } from "./same-store.js";
 
 /**
  * Throws `store-foreign`, `store-differs`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged` and
  * `checkpoint-conflict` before anything is changed. After any other error or a kill, the same request finishes the work.
  */
 export async function restoreCluster(restore: RestoreCluster): Promise<RestoredCluster> {
-  const { fleet, cluster, isDryRun = false, say } = restore;
-  const store = await checkpointStoreOf(fleet, cluster);
-  const objects = isDryRun ? readOnly(store, cluster) : store;
-
+  const { fleet, cluster, claimant, isDryRun = false, say } = restore;
   say(`asking the agents of ${cluster}`);
   const running = await askAgents(fleet, cluster);
-  if (!isDryRun) await refuseOtherStore(restore, objects, running);
-  await refuseForeignStore(restore, objects, running);
+  const objects = await openFleetStore(fleet, cluster, { change: { work: "restore", claimant, running, isDryRun } });
 
   await refuseFutureTime(objects, restore.from);
 

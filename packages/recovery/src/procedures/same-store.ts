@@ -15,20 +15,13 @@ const ANSWER_WITHIN_MS = 30_000;
 
 /** Throws `store-differs` or `store-foreign` if the running agents all use another store. Writes nothing to such a one. */
 export async function refuseOtherStore(
-  { cluster, claimant }: RestoreCluster,
+  { cluster, claimant }: Pick<RestoreCluster, "cluster" | "claimant">,
   objects: ObjectStore,
   running: readonly AskedAgent[],
 ): Promise<void> {
-  const byStore = new Map((await mapLimited(running, storeOf)).flat());
-  if (byStore.size === 0 || byStore.has(objects.url)) return;
-  const causes: string[] = [];
-  for (const [url, agent] of byStore) {
-    const key = await newestKeyAt(agent, cluster).catch(asAppError);
-    if (key instanceof AppError)
-      causes.push(`${agent.name} uses ${url}, and cannot show that it is the same (${key.message})`);
-    else if (key === undefined || (await objects.head(key)) !== undefined) return;
-    else causes.push(`${agent.name} uses ${url}`);
-  }
+  const byStore = (await mapLimited(running, storeOf)).flat();
+  const causes = await whyOtherStore(objects, new Map(byStore.map(([url, agent]) => [url, { ...agent, cluster }])));
+  if (causes === undefined) return;
   if (claimant.authorities.length > 0 && (await standingOf(objects, cluster, claimant)) === "foreign")
     throw foreignStore(objects, cluster);
   throw new AppError(
@@ -38,6 +31,23 @@ export async function refuseOtherStore(
       hint: "Nothing was changed. To read a region from a copy, name it with --source instead of --store. To move to it, first set checkpoint.store at the agents.",
     },
   );
+}
+
+/** A line for each store of the agents. Undefined if one of them is `objects`, or if there is none. */
+export async function whyOtherStore(
+  objects: ObjectStore,
+  byStore: ReadonlyMap<string, FleetAgent & { readonly cluster: string }>,
+): Promise<string[] | undefined> {
+  if (byStore.size === 0 || byStore.has(objects.url)) return undefined;
+  const causes: string[] = [];
+  for (const [url, agent] of byStore) {
+    const key = await newestKeyAt(agent, agent.cluster).catch(asAppError);
+    if (key instanceof AppError)
+      causes.push(`${agent.name} uses ${url}, and cannot show that it is the same (${key.message})`);
+    else if (key === undefined || (await objects.head(key)) !== undefined) return undefined;
+    else causes.push(`${agent.name} uses ${url}`);
+  }
+  return causes;
 }
 
 /** Nothing for an agent that restarts, or is of the first release. */

@@ -5,12 +5,12 @@ import {
   listCheckpoints,
   newestAt,
   newestGeneration,
-  openCheckpointStore,
   readWaiting,
 } from "@patina/checkpoint";
 import type { Fleet } from "@patina/operator";
-import { newBytes, systemNow } from "@patina/system";
+import { systemNow } from "@patina/system";
 import { remedyForLoss } from "../restoring/refused-loss.js";
+import { namedStore, openFleetStore } from "./fleet-store.js";
 
 export interface StoreStanding {
   /** The age of the newest checkpoint of the newest generation, if it was asked for and there is one. */
@@ -21,19 +21,14 @@ export interface StoreStanding {
   readonly waiting: string | undefined;
 }
 
-/** The state of a fleet is wanted at once, also while its store is down. */
-const IMPATIENT = { connectMs: 2000, idleMs: 3000, attemptMs: 10_000, attempts: 1, outageMs: 0 } as const;
-
 /** Undefined if the fleet names no store. Throws as the store does. */
 export async function storeStandingOf(
   fleet: Fleet,
   cluster: string,
   wantsAge: boolean,
 ): Promise<StoreStanding | undefined> {
-  const url = fleet.checkpoints_by_cluster?.[cluster] ?? fleet.checkpoints;
-  if (url === undefined) return undefined;
-  const open = { keyFile: fleet.checkpoint_key_file, entropy: newBytes, s3Limits: IMPATIENT };
-  const objects = await openCheckpointStore(url, { ...open, wallMs: () => systemNow().wallMs });
+  if (namedStore(fleet, cluster) === undefined) return undefined;
+  const objects = await openFleetStore(fleet, cluster, { patience: "none" });
   // A directory tells its time by a write, and may not even exist on this host.
   const nowMs = systemNow().wallMs;
   const generation = Math.max(1, await newestGeneration(objects, cluster));

@@ -9,15 +9,14 @@ import {
   type CheckpointStore,
   type KeyRing,
   markOf,
-  openCheckpointStore,
   openObjectStore,
   parseKeyRing,
   readKeyRing,
   unfinishedMove,
 } from "@patina/checkpoint";
-import { newBytes, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import { writeProbe } from "../checkpoints.js";
+import { openStore, S3_LIMITS } from "./open-store.js";
 import { dropSettledNote, noteMove, type StoreConfig, type StoreLocation, storeLocationOf } from "./store-setting.js";
 import { StoreWatch } from "./store-watch.js";
 import { SwitchingStore } from "./switching-store.js";
@@ -25,8 +24,7 @@ import { SwitchingStore } from "./switching-store.js";
 type Config = StoreConfig & { readonly cluster: { readonly name: string } };
 type Step = Parameters<CheckpointStorePort["stepMove"]>[0];
 
-/** Requests do not wait for a store that is down: callers of the API want an answer, and the next delta is seconds away. */
-const IMPATIENT = { wallMs: () => systemNow().wallMs, s3Limits: { outageMs: 0 }, entropy: newBytes };
+const IMPATIENT = { s3Limits: S3_LIMITS.short };
 
 export class AgentStore implements CheckpointStorePort {
   readonly objects: CheckpointStore;
@@ -93,7 +91,7 @@ export class AgentStore implements CheckpointStorePort {
         hint: "All hosts and the command must reach the same store under this URL.",
       });
     }
-    return writeProbe(await openCheckpointStore(store, { ...IMPATIENT, ring }), this.#config.cluster.name);
+    return writeProbe(await openStore({ store, ring }, { patience: "short" }), this.#config.cluster.name);
   }
 
   /** Once the mark was seen, the store refuses each further request. */
@@ -147,9 +145,9 @@ function readRequest(store: string, key: string | undefined): KeyRing | undefine
 }
 
 async function openAt(
-  { store, keyFile }: StoreLocation,
+  location: StoreLocation,
   onKeyChanged: () => void,
   readsKeyLater = true,
 ): Promise<CheckpointStore> {
-  return openCheckpointStore(store, { ...IMPATIENT, keyFile, readsKeyLater, onKeyChanged });
+  return openStore(location, { patience: "short", readsKeyLater, onKeyChanged });
 }

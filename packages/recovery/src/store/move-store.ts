@@ -8,13 +8,13 @@ import {
   arrivalAt,
   type Claimant,
   type Copied,
+  hasCheckpoints,
   type KeyRing,
   listAllCheckpoints,
   markMoved,
   markOf,
   movedError,
   type ObjectStore,
-  openCheckpointStore,
   openObjectStore,
   recordArrival,
   StoreCopy,
@@ -28,11 +28,12 @@ import { API } from "@patina/contract";
 import { type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import { newBytes, systemNow } from "@patina/system";
 import { whyNotReady, whyUnfit } from "./move-readiness.js";
+import { openStore } from "./open-store.js";
 import { type RunningHost, surveyFleet } from "./survey.js";
 
 /** The agent asks two stores meanwhile. */
 const STEP_WITHIN_MS = 60_000;
-const OPEN = { wallMs: () => systemNow().wallMs, entropy: newBytes };
+const OPEN = { wallMs: () => systemNow().wallMs };
 
 export interface Place {
   readonly url: string;
@@ -64,13 +65,13 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   const [former, next] = [openObjectStore(from.url, OPEN), openObjectStore(to.url, OPEN)];
   const mark = await markOf(former);
   if (mark?.to !== undefined && mark.to !== next.url) throw movedError(former, mark);
-  const destination = { url: next.url, arrival: await arrivalAt(next), hasCheckpoints: await isUsed(next) };
+  const destination = { url: next.url, arrival: await arrivalAt(next), hasCheckpoints: await hasCheckpoints(next) };
   const unfit = whyUnfit(destination, former.url, mark !== undefined);
   if (unfit !== undefined) throw unfit;
   if (destination.arrival.state === "done") return undefined;
 
-  const source = await openCheckpointStore(from.url, { ...OPEN, ring: from.ring, isFenced: false });
-  const target = await openCheckpointStore(to.url, { ...OPEN, ring: to.ring, isFenced: false });
+  const source = await openStore({ store: from.url, ring: from.ring }, { mayBeFormer: true });
+  const target = await openStore({ store: to.url, ring: to.ring }, { mayBeFormer: true });
   const copy = new StoreCopy(source, target);
   if (mark === undefined) {
     say("asking the agents");
@@ -82,7 +83,7 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
     say(`copying ${former.url} to ${next.url}`);
     await copy.pass(move.onProgress);
     say("reading each cluster's newest checkpoint from the new store");
-    await refuseDamaged(move, await openCheckpointStore(to.url, { ...OPEN, ring: to.ring }));
+    await refuseDamaged(move, await openStore({ store: to.url, ring: to.ring }));
     await copy.pass(); // Checkpoints pause for the last pass, so little should be left for it.
     say("checking each agent's access");
     await checkAccess(await readyAgents(move, source), to, target);
@@ -116,7 +117,7 @@ async function restoreDoneRecord(next: ObjectStore): Promise<void> {
   const [arrival, mark] = [await arrivalAt(next), await markOf(next)];
   if (mark !== undefined) throw movedError(next, mark);
   if (arrival.state === "done") return;
-  if (arrival.state === "none" && !(await isUsed(next))) {
+  if (arrival.state === "none" && !(await hasCheckpoints(next))) {
     throw new AppError(
       "store-differs",
       `the fleet's directory names ${next.url}, which is empty, and agents use another store`,
@@ -171,7 +172,7 @@ async function refuseForeign(move: MoveStore, source: ObjectStore, running: read
 
 /** Two URLs of one empty store look like two stores. */
 async function refuseSameStore(former: ObjectStore, next: ObjectStore): Promise<void> {
-  if (await isUsed(former)) return;
+  if (await hasCheckpoints(former)) return;
   const key = `moves/probe-${Buffer.from(newBytes(8)).toString("hex")}.json`;
   await next.putIfAbsent(key, Buffer.from('{"fmt":1}'));
   if ((await former.head(key)) === undefined) return;
@@ -220,10 +221,6 @@ async function step(
 ): Promise<{ probe?: string | undefined }> {
   const body = { step: name, store: url, ...(ring === undefined ? {} : { key: textOfKeyRing(ring) }) };
   return new PatinaClient(api, { timeoutMs: STEP_WITHIN_MS }).call(API.stepStoreMove, { body });
-}
-
-async function isUsed(store: ObjectStore): Promise<boolean> {
-  return (await store.list("v1/", { most: 1 })).length > 0;
 }
 
 function clustersOf({ regions }: Fleet): string[] {

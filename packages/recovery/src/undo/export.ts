@@ -6,7 +6,7 @@ import type { Damaged } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
 import { quoteName } from "@patina/store";
 import { moveDurably } from "@patina/system";
-import { openStore } from "../procedures/checkpoint-store.js";
+import { openStore } from "../store/open-store.js";
 import { columnsOf } from "../rewrite/live-rows.js";
 import { openPast, type Past } from "./past.js";
 
@@ -34,7 +34,7 @@ export interface Exported {
 export async function exportCheckpoint(request: Export): Promise<Exported> {
   const { url, keyFile, cluster, at, file, mayReplace, onDamaged } = request;
   assertFree(file, mayReplace);
-  const objects = await openStore(url, keyFile);
+  const objects = await openStore({ store: url, keyFile });
   const part = `${resolve(file)}.part`;
   writing(file, () => {
     rmSync(part, { force: true });

@@ -5,7 +5,7 @@ import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { agentsOf, type Fleet } from "@patina/operator";
 import type { Database } from "@patina/sqlite";
 import { rowsTable, type TableSchema } from "@patina/store";
-import { checkpointStoreOf } from "../procedures/checkpoint-store.js";
+import { openFleetStore } from "../procedures/fleet-store.js";
 import { refuseFutureTime } from "../procedures/present-stamps.js";
 import type { WantedTable } from "../rewrite/compare.js";
 import { type Bounds, endOfMs, type Rules } from "../rewrite/decide.js";
@@ -44,7 +44,7 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   const { fleet, region, to, untilMs, mayWrite, say } = undo;
   agentsOf(fleet, region); // The global tier's rows are computed, and cannot be undone.
   const cluster = await openLiveCluster(fleet, region);
-  const objects = listedOnce(await checkpointStoreOf(fleet, region), region);
+  const objects = listedOnce(await openFleetStore(fleet, region), region);
   await refuseFutureTime(objects, to);
   const { id } = await readManifest(objects, region, to);
 

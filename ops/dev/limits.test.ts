@@ -76,6 +76,7 @@ const LIMITS = {
   "large bodies in memory, of all callers": bytes(defaultBodyBudget.totalBytesMax),
   "wait of a large body": seconds(defaultBodyBudget.waitMs),
   "levels of nested JSON": count(JSON_DEPTH_MAX),
+  "use of replaced keys for S3": seconds(DEFAULT_S3_LIMITS.keysKeptMs),
   "outage of S3 during a base or a restore": seconds(DEFAULT_S3_LIMITS.outageMs),
   "apps that an agent follows": count(defaultViewConfig.appsMax),
   "machines of followed apps": count(defaultViewConfig.machinesMax),

@@ -5,6 +5,11 @@
 const NAMES = [
   "HTTPS_PROXY",
   "https_proxy",
+  // No request uses these four. They are read to warn of that.
+  "HTTP_PROXY",
+  "http_proxy",
+  "ALL_PROXY",
+  "all_proxy",
   "NO_PROXY",
   "no_proxy",
   "SSL_CERT_FILE",

@@ -3,22 +3,31 @@
  * leftovers.
  */
 import type { LifecycleRule } from "@aws-sdk/client-s3";
+import { ignoredProxy } from "../s3/ignored-proxy.js";
 import { nameOf } from "../s3/s3-error.js";
 import type { S3ObjectStore } from "../s3/s3-object-store.js";
 import { s3Sdk } from "../s3/sdk.js";
 import { advice, bad, good, type Probe, probe } from "./examination.js";
-import { judgeExpiry } from "./expiry-rules.js";
+import { judgeExpiry, judgeOldVersions } from "./expiry-rules.js";
 
 const WRONG_MD5 = Buffer.alloc(16).toString("base64");
 
 /** Reading a bucket's settings needs rights that a writer may lack, so a refusal is only advice. */
 export async function examineBucket(store: S3ObjectStore, key: string): Promise<Probe[]> {
+  const proxy = ignoredProxy(store.url);
+  const { prefix } = store.place;
+  const oldVersions = async (): Promise<Omit<Probe, "question">> =>
+    (await versioningOf(store)) === undefined
+      ? good("the bucket keeps none")
+      : judgeOldVersions(await lifecycleRules(store), prefix);
   return [
+    ...(proxy === undefined ? [] : [{ question: "proxy", ...advice(proxy) }]),
     await checksContent(store, key),
     await probe("versioning", () => versioning(store), "advice"),
+    await probe("old versions", oldVersions, "advice"),
     await probe("object lock", () => objectLock(store), "advice"),
     await probe("stale uploads", async () => staleUploads(await lifecycleRules(store)), "advice"),
-    await probe("expiry", async () => judgeExpiry(await lifecycleRules(store), store.place.prefix), "advice"),
+    await probe("expiry", async () => judgeExpiry(await lifecycleRules(store), prefix), "advice"),
   ];
 }
 
@@ -37,9 +46,13 @@ async function checksContent({ client, place }: S3ObjectStore, key: string): Pro
   }
 }
 
-async function versioning({ client, place }: S3ObjectStore): Promise<Omit<Probe, "question">> {
-  const { Status } = await client.send(new (s3Sdk().GetBucketVersioningCommand)({ Bucket: place.bucket }));
-  return Status === "Enabled"
+/** Undefined for a bucket that has never had versions. One that has suspended them keeps those that it has. */
+async function versioningOf({ client, place }: S3ObjectStore): Promise<string | undefined> {
+  return (await client.send(new (s3Sdk().GetBucketVersioningCommand)({ Bucket: place.bucket }))).Status;
+}
+
+async function versioning(store: S3ObjectStore): Promise<Omit<Probe, "question">> {
+  return (await versioningOf(store)) === "Enabled"
     ? good("on: deleted objects can be recovered")
     : advice("off: deleted objects cannot be recovered");
 }

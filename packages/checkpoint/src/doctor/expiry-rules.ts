@@ -25,11 +25,42 @@ export function judgeExpiry(rules: readonly LifecycleRule[], prefix: string): Om
   );
 }
 
-/** Patina sets no tags, so rules for tagged objects never apply. */
-function applies({ Status, Filter, Prefix }: LifecycleRule, own: string): boolean {
-  if (Status !== "Enabled" || Filter?.Tag !== undefined || (Filter?.And?.Tags?.length ?? 0) > 0) return false;
-  const prefix = Filter?.Prefix ?? Filter?.And?.Prefix ?? Prefix ?? "";
-  return FOLDERS.some((folder) => (own + folder).startsWith(prefix) || prefix.startsWith(own + folder));
+/** In a bucket with versions, pruning only hides objects. A rule has to delete them, for all clusters. */
+export function judgeOldVersions(rules: readonly LifecycleRule[], prefix: string): Omit<Probe, "question"> {
+  const [days] = rules
+    .filter((rule) => coversAll(rule, prefix))
+    // A key has one version, so a rule that spares the newest ones deletes nothing.
+    .flatMap(({ NoncurrentVersionExpiration: it }) => (it?.NewerNoncurrentVersions ? [] : (it?.NoncurrentDays ?? [])))
+    .sort((a, b) => a - b);
+  return days === undefined
+    ? advice(
+        "they never expire, so pruning frees no space: add a lifecycle rule with NoncurrentVersionExpiration for the whole prefix, such as after 30 days",
+      )
+    : good(`a lifecycle rule deletes them after ${days} days`);
+}
+
+function applies(rule: LifecycleRule, own: string): boolean {
+  const prefix = prefixOf(rule);
+  return (
+    prefix !== undefined &&
+    FOLDERS.some((folder) => (own + folder).startsWith(prefix) || prefix.startsWith(own + folder))
+  );
+}
+
+function coversAll(rule: LifecycleRule, own: string): boolean {
+  const [prefix, sizes] = [prefixOf(rule), rule.Filter?.And ?? rule.Filter];
+  return (
+    prefix !== undefined &&
+    `${own}v1/`.startsWith(prefix) &&
+    !sizes?.ObjectSizeGreaterThan &&
+    !sizes?.ObjectSizeLessThan
+  );
+}
+
+/** Undefined for a rule that never applies. Patina sets no tags, so that includes rules for tagged objects. */
+function prefixOf({ Status, Filter, Prefix }: LifecycleRule): string | undefined {
+  if (Status !== "Enabled" || Filter?.Tag !== undefined || (Filter?.And?.Tags?.length ?? 0) > 0) return undefined;
+  return Filter?.Prefix ?? Filter?.And?.Prefix ?? Prefix ?? "";
 }
 
 function lossesOf({

@@ -72,3 +72,32 @@ test.each([
   const { probes } = await examineStore(open(url), options);
   expect(probes).toContainEqual({ question: "expiry", verdict, found: expect.stringContaining(found) as string });
 });
+
+const noncurrent = (more = ""): string =>
+  `<NoncurrentVersionExpiration><NoncurrentDays>30</NoncurrentDays>${more}</NoncurrentVersionExpiration>`;
+
+test.each<[Habits["versioning"], string, string, string]>([
+  [undefined, days(30), "good", "keeps none"],
+  ["Enabled", days(30), "advice", "pruning frees no space"],
+  ["Suspended", days(30), "advice", "pruning frees no space"],
+  ["Enabled", noncurrent(), "good", "after 30 days"],
+  ["Enabled", `<Filter><Prefix>v1/</Prefix></Filter>${noncurrent()}`, "good", "after 30 days"],
+  ["Enabled", `<Filter><Prefix>v1/iad/</Prefix></Filter>${noncurrent()}`, "advice", "whole prefix"],
+  ["Enabled", `<Filter><ObjectSizeLessThan>100</ObjectSizeLessThan></Filter>${noncurrent()}`, "advice", "whole prefix"],
+  ["Enabled", noncurrent("<NewerNoncurrentVersions>1</NewerNoncurrentVersions>"), "advice", "never expire"],
+])(
+  "old versions with versioning %s and the rule %s are %s, and the store stays usable",
+  async (versioning, rule, verdict, found) => {
+    const { url } = await start({
+      ...(versioning && { versioning }),
+      lifecycle: `<Rule><Status>Enabled</Status>${rule}</Rule>`,
+    });
+    const { level, probes } = await examineStore(open(url), options);
+    expect(probes).toContainEqual({
+      question: "old versions",
+      verdict,
+      found: expect.stringContaining(found) as string,
+    });
+    expect(level).toBe("create-only");
+  },
+);

@@ -13,13 +13,22 @@ export interface ReplyFacts {
   readonly dateMs: number | undefined;
 }
 
-/** With an `idleMs` of 0, silence ends no request. */
-export function createS3Client(place: S3Place, limits: S3Limits, onReply: (facts: ReplyFacts) => void): S3Client {
+/** The client passes this on to its sources of credentials, which would otherwise read each file once in the life of the process. */
+const READS_FILES_AGAIN = { ignoreCache: true };
+
+/** With an `idleMs` of 0, silence ends no request. `credentials` are those of another client for the same store. */
+export function createS3Client(
+  place: S3Place,
+  limits: S3Limits,
+  onReply: (facts: ReplyFacts) => void,
+  credentials?: S3Client["config"]["credentials"],
+): S3Client {
   const checksums = place.checksums === "required" ? "WHEN_REQUIRED" : "WHEN_SUPPORTED";
   const { S3Client } = s3Sdk();
   const client = new S3Client({
     ...(place.endpoint === undefined ? {} : { endpoint: place.endpoint }),
     ...(place.profile === undefined ? {} : { profile: place.profile }),
+    ...(credentials === undefined ? READS_FILES_AGAIN : { credentials }),
     ...regionOf(place),
     forcePathStyle: place.isPathStyle,
     followRegionRedirects: false,

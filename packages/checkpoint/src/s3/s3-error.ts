@@ -30,6 +30,11 @@ export class ProxyRefusedError extends Error {
   override readonly name = "ProxyRefusedError";
 }
 
+/** The source of a role's keys has worked before, and gives none now. */
+export class RoleUnreachableError extends Error {
+  override readonly name = "RoleUnreachableError";
+}
+
 export interface S3Context {
   /** As in "cannot write KEY". */
   readonly verb: string;
@@ -40,6 +45,8 @@ export interface S3Context {
   readonly skewMs: number | undefined;
   /** What the attempt before has thrown. */
   readonly earlier: unknown;
+  /** The warning, if the host names a proxy that the request has not used. */
+  readonly ignoredProxy?: string | undefined;
 }
 
 interface Remedy {
@@ -55,10 +62,20 @@ const DENIED: Remedy = {
   what: "these credentials lack a permission",
   hint: "Allow them to get, put and list the prefix; to delete only where checkpoints are pruned.",
 };
+const KEY_UNKNOWN: Remedy = {
+  code: "object-store-key-unknown",
+  what: "the store does not know this access key id",
+  hint: "Correct AWS_ACCESS_KEY_ID or the profile; create a new key if this one was deleted.",
+};
+const SECRET_WRONG: Remedy = {
+  code: "object-store-secret-wrong",
+  what: "the secret does not belong to the access key id",
+  hint: "Correct AWS_SECRET_ACCESS_KEY or the profile; a proxy that rewrites requests breaks signatures, too.",
+};
 const EXPIRED: Remedy = {
   code: "object-store-credentials-expired",
   what: "the credentials have expired",
-  hint: "Get new ones, or use a source that renews them (a role, or a profile with credential_process).",
+  hint: "Put new ones into the profile's file, which needs no restart, or use a source that renews them, such as a role. New ones in the environment need a restart.",
 };
 const THROTTLED: Remedy = {
   code: "object-store-throttled",
@@ -122,18 +139,16 @@ const REMEDIES: Readonly<Record<string, Remedy>> = {
   CredentialsProviderError: {
     code: "object-store-no-credentials",
     what: "no credentials are configured",
-    hint: "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a profile that exists with profile=….",
+    hint: "Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a profile that exists with profile=…. A host with a role has to reach the role's endpoint.",
   },
-  InvalidAccessKeyId: {
-    code: "object-store-key-unknown",
-    what: "the store does not know this access key id",
-    hint: "Correct AWS_ACCESS_KEY_ID or the profile; create a new key if this one was deleted.",
+  RoleUnreachableError: {
+    code: "object-store-no-credentials",
+    what: "the source of the role's credentials gives none, although it has supplied them before",
+    hint: "Check the role's endpoint, its credential_process or its login. Requests go on by themselves once it answers.",
+    failure: "outage",
   },
-  SignatureDoesNotMatch: {
-    code: "object-store-secret-wrong",
-    what: "the secret does not belong to the access key id",
-    hint: "Correct AWS_SECRET_ACCESS_KEY or the profile; a proxy that rewrites requests breaks signatures, too.",
-  },
+  InvalidAccessKeyId: KEY_UNKNOWN,
+  SignatureDoesNotMatch: SECRET_WRONG,
   ExpiredToken: EXPIRED,
   ExpiredTokenException: EXPIRED,
   TokenRefreshRequired: EXPIRED,
@@ -227,7 +242,10 @@ const REMEDIES_BY_STATUS: Readonly<Record<number, Remedy>> = {
 };
 
 /** Never throws. Errors without a specific remedy become `object-store`. */
-export function s3Error(thrown: unknown, { verb, key, url, bucket, skewMs, earlier }: S3Context): AppError {
+export function s3Error(
+  thrown: unknown,
+  { verb, key, url, bucket, skewMs, earlier, ignoredProxy }: S3Context,
+): AppError {
   if (thrown instanceof AppError) return thrown;
   const remedy = remedyOf(thrown);
   const skew = remedy?.code === "object-store-clock" ? skewMs : undefined;
@@ -235,13 +253,15 @@ export function s3Error(thrown: unknown, { verb, key, url, bucket, skewMs, earli
   const { Endpoint: host } = (thrown ?? {}) as { Endpoint?: unknown };
   const elsewhere = typeof host === "string" ? `; the store names ${host}` : "";
   const by = skew === undefined ? elsewhere : `, by ${(skew / 1000).toFixed(0)} s`;
+  const isUnreached = ignoredProxy !== undefined && (remedy === UNREACHABLE || remedy === TIMEOUT);
+  const hint = isUnreached ? `${ignoredProxy}.` : (remedy?.hint ?? "Run `patina checkpoint doctor` on the store.");
   const failure = remedy?.failure ?? failureBehind(thrown, remedy, verb === "read" ? earlier : undefined);
   return new AppError(
     remedy?.code ?? "object-store",
     `cannot ${verb} ${key || "the objects"} in ${url}: ${what}${by}`,
     {
       cause: thrown,
-      hint: remedy?.hint ?? "Run `patina checkpoint doctor` on the store.",
+      hint,
       details: {
         object: key,
         store: url,
@@ -267,6 +287,12 @@ export function isMishap(thrown: unknown): boolean {
   const { $metadata: metadata } = (thrown ?? {}) as { $metadata?: { clockSkewCorrected?: boolean } };
   const isClock = metadata?.clockSkewCorrected === true || remedy?.code === "object-store-clock";
   return isClock || status === 409 || remedy === CORRUPT;
+}
+
+/** Whether other keys could succeed. Some servers answer a key that they no longer know with a plain denial. */
+export function isAboutKeys(thrown: unknown): boolean {
+  const remedy = remedyOf(thrown);
+  return remedy !== undefined && [KEY_UNKNOWN, SECRET_WRONG, EXPIRED, DENIED].includes(remedy);
 }
 
 export function statusOf(thrown: unknown): number | undefined {

@@ -13,6 +13,8 @@ export interface S3Limits {
   readonly attempts: number;
   /** How long attempts go on beyond that number, if a store that has worked before is down or overloaded. */
   readonly outageMs: number;
+  /** Keys that name no end are read from their source again after this time, and whenever the store refuses them. */
+  readonly keysKeptMs: number;
   /** Requests in flight. Others wait. */
   readonly concurrency: number;
   /** Operations that may wait. Further ones are refused with `too-many`. */
@@ -28,6 +30,7 @@ export const DEFAULT_S3_LIMITS: S3Limits = {
   uploadBytesPerSecondMin: 16 << 10,
   attempts: 5,
   outageMs: 120_000,
+  keysKeptMs: 300_000,
   concurrency: 6,
   waiting: 10_000,
   objectBytes: 256 * 2 ** 20,

@@ -16,11 +16,13 @@ import {
 } from "../object-store.js";
 import { CREATE_ONLY_PROBE, S3Bucket } from "./bucket.js";
 import { ConcurrencyLimit } from "./concurrency-limit.js";
+import { ignoredProxy } from "./ignored-proxy.js";
 import { type Attempt, Retries } from "./retries.js";
 import { createS3Client } from "./s3-client.js";
 import { NotS3Error, s3Error } from "./s3-error.js";
 import { DEFAULT_S3_LIMITS, type S3Limits } from "./s3-limits.js";
 import type { S3Place } from "./s3-url.js";
+import { StoreKeys } from "./store-keys.js";
 
 /**
  * Buffers of the kernel and of proxies take megabytes at once and pass them on unseen, so a slow upload looks silent. From this size
@@ -44,6 +46,7 @@ export class S3ObjectStore implements ObjectStore {
   readonly #limits: S3Limits;
   readonly #bucket: S3Bucket;
   #largeUploads: S3Bucket | undefined;
+  readonly #keys: StoreKeys;
   readonly #retries: Retries;
   readonly #concurrency: ConcurrencyLimit;
   readonly #wallMs: (() => number) | undefined;
@@ -60,6 +63,7 @@ export class S3ObjectStore implements ObjectStore {
     this.#retries = new Retries(this.#limits);
     this.#wallMs = wallMs;
     this.client = createS3Client(place, this.#limits, ({ dateMs }) => this.#onReply(dateMs));
+    this.#keys = new StoreKeys(this.client.config.credentials, place.profile, this.#limits.keysKeptMs);
     this.#bucket = new S3Bucket(this.client, place, this.#limits);
   }
 
@@ -118,7 +122,12 @@ export class S3ObjectStore implements ObjectStore {
   }
 
   #withoutIdleLimit(): S3Bucket {
-    const client = createS3Client(this.place, { ...this.#limits, idleMs: 0 }, ({ dateMs }) => this.#onReply(dateMs));
+    const client = createS3Client(
+      this.place,
+      { ...this.#limits, idleMs: 0 },
+      ({ dateMs }) => this.#onReply(dateMs),
+      this.client.config.credentials,
+    );
     return new S3Bucket(client, this.place, this.#limits);
   }
 
@@ -126,8 +135,9 @@ export class S3ObjectStore implements ObjectStore {
   async #operation<T>(verb: string, key: string, work: Attempt<T>, attemptMs?: number): Promise<T> {
     const { url, bucket } = this.place;
     const explain = (thrown: unknown, earlier: unknown): AppError =>
-      s3Error(thrown, { verb, key, url, bucket, skewMs: this.#skewMs, earlier });
-    return this.#concurrency.run(async () => this.#retries.run(work, explain, attemptMs));
+      s3Error(thrown, { verb, key, url, bucket, skewMs: this.#skewMs, earlier, ignoredProxy: ignoredProxy(url) });
+    const attempt: Attempt<T> = async (signal, isRepeat) => this.#keys.use(async () => work(signal, isRepeat));
+    return this.#concurrency.run(async () => this.#retries.run(attempt, explain, attemptMs));
   }
 
   /** Costs each process one request, or two for a new store. */

@@ -8,7 +8,9 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { openObjectStore } from "../open-object-store.js";
 import { type CompanyNetwork, startCompanyNetwork } from "../testing/s3/company-network.js";
+import { ignoredProxy } from "./ignored-proxy.js";
 import { proxyFor } from "./proxy-choice.js";
+import { s3Error } from "./s3-error.js";
 
 const EMPTY = "<ListBucketResult><Name>bucket</Name><IsTruncated>false</IsTruncated></ListBucketResult>";
 const server = createServer((_, answer) => answer.end(EMPTY));
@@ -26,6 +28,7 @@ beforeAll(async () => {
 beforeEach(() => {
   const keys = { AWS_ACCESS_KEY_ID: "test", AWS_SECRET_ACCESS_KEY: "test", AWS_EC2_METADATA_DISABLED: "true" };
   const env = { ...keys, AWS_PROFILE: undefined, HTTPS_PROXY: company.proxy };
+  for (const name of Object.keys(process.env)) if (/_proxy$/i.test(name)) vi.stubEnv(name, undefined);
   for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
 });
 afterEach(() => void vi.unstubAllEnvs());
@@ -112,6 +115,45 @@ test.each([
   [{ HTTPS_PROXY: " proxy:3128 " }, "http://proxy:3128/"],
   [{ HTTPS_PROXY: "socks5://proxy:1080" }, undefined],
   [{ HTTPS_PROXY: "" }, undefined],
+  [{ HTTPS_PROXY: "http://ops:123#ss@proxy:3128" }, undefined],
+  [{ HTTPS_PROXY: "http://ops:pa%23ss@proxy:3128/" }, "http://ops:pa%23ss@proxy:3128/"],
+  [{ HTTPS_PROXY: "ops:50%off%40%de@proxy:3128" }, "http://ops:50%25off%2540%25de@proxy:3128/"],
 ])("%j names the proxy %s", (env, href) => {
   expect(proxyFor("example.net", 443, env)?.href).toBe(href);
+});
+
+test("a password with a stray % reaches the proxy", async () => {
+  vi.stubEnv("HTTPS_PROXY", company.proxy.replace("se%40cret", "50%off"));
+  await expect(storeAt(company.endpoint).list("")).rejects.toThrow("answers 407");
+});
+
+const AWS = "s3://bucket?region=eu-central-1";
+
+test.each<[Record<string, string>, string, RegExp | undefined]>([
+  [{ HTTPS_PROXY: "http://ops:pa#ss@proxy:3128" }, AWS, /^HTTPS_PROXY is ignored.*%23/],
+  [{ https_proxy: "ops:12/ss@proxy:3128" }, AWS, /^https_proxy is ignored.*%2F/],
+  [{ HTTPS_PROXY: "socks5://ops:pass@proxy:1080" }, AWS, /^HTTPS_PROXY is ignored.*no HTTP proxy/],
+  [{ HTTPS_PROXY: "proxy:port" }, AWS, /^HTTPS_PROXY is ignored.*no URL/],
+  [{ ALL_PROXY: "http://proxy:3128" }, AWS, /^ALL_PROXY is ignored.* bucket\.s3\.eu-central-1\.amazonaws\.com /],
+  [
+    { http_proxy: "http://proxy:3128" },
+    "s3://bucket?endpoint=http://10.0.0.1:9000",
+    /^http_proxy is ignored.* 10\.0\.0\.1 /,
+  ],
+  [{ HTTP_PROXY: "http://proxy:3128" }, AWS, undefined],
+  [{ HTTPS_PROXY: "http://proxy:3128", ALL_PROXY: "socks5://proxy" }, AWS, undefined],
+  [{ HTTPS_PROXY: "socks5://proxy", NO_PROXY: ".amazonaws.com" }, AWS, undefined],
+  [{ HTTPS_PROXY: "socks5://proxy" }, "s3://bucket?endpoint=https://[::1]:9000", undefined],
+  [{ HTTPS_PROXY: "socks5://proxy" }, "file:///checkpoints", undefined],
+])("%j with %s warns: %s", (env, store, warning) => {
+  for (const [name, value] of Object.entries({ HTTPS_PROXY: undefined, ...env })) vi.stubEnv(name, value);
+  expect(ignoredProxy(store) ?? "none").toMatch(warning ?? /^none$/);
+  expect(ignoredProxy(store) ?? "").not.toContain("ss@");
+});
+
+test("a store that cannot be reached directly names the proxy that was ignored", () => {
+  const context = { verb: "list", key: "", url: AWS, bucket: "bucket", skewMs: undefined, earlier: undefined };
+  vi.stubEnv("HTTPS_PROXY", "http://ops:pa#ss@proxy:3128");
+  const { hint } = s3Error({ code: "ECONNREFUSED" }, { ...context, ignoredProxy: ignoredProxy(AWS) });
+  expect(hint).toMatch(/^HTTPS_PROXY is ignored.*%23/);
 });

@@ -19,6 +19,7 @@ export const FINDINGS = {
   "failing-checkpoints": "problem",
   "unrestorable-backup": "problem",
   "former-store": "warning",
+  "ignored-proxy": "warning",
   "unusable-api": "warning",
   "unpublishable-apps": "problem",
   "schema-without-apps": "problem",

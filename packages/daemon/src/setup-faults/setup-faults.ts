@@ -137,6 +137,7 @@ export function watchSetup(
       "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
       "former-store": () => agentStore?.outdatedSetting,
+      "ignored-proxy": () => agentStore?.ignoredProxy,
       "unrestorable-backup": () => checkpoints?.lostWrites.fault ?? checkpoints?.upkeep.fault,
       "unusable-api": () => apiFault(api.advertise),
       "stalled-replication": () => stalledFault(waysOf(driver)),

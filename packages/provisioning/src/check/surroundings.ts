@@ -4,7 +4,14 @@ import { createServer } from "node:net";
 import { fileURLToPath } from "node:url";
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
-import { type Claimant, foreignStore, manifestKey, type ObjectStore, standingOf } from "@patina/checkpoint";
+import {
+  type Claimant,
+  foreignStore,
+  ignoredProxy,
+  manifestKey,
+  type ObjectStore,
+  standingOf,
+} from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
 import { openStore, storeLocationOf } from "@patina/recovery";
@@ -83,7 +90,9 @@ export async function checkStore(
   // In a directory, a check by root would leave folders that the agent cannot write to.
   const rights =
     standing === "own" && store.startsWith("s3:") ? await checkRights(objects, cluster.name, retention) : [];
-  return [...rights, ...(members === undefined ? [] : await checkShared(objects, members))];
+  const proxy = ignoredProxy(store);
+  const unused = proxy === undefined ? [] : [note("checkpoint store", proxy)];
+  return [...unused, ...rights, ...(members === undefined ? [] : await checkShared(objects, members))];
 }
 
 /** Tries what the agent will do. Where it may not delete, one small object stays. */

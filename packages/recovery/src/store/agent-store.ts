@@ -7,6 +7,7 @@ import { AppError, asAppError } from "@patina/base";
 import {
   arrivalAt,
   type CheckpointStore,
+  ignoredProxy,
   type KeyRing,
   markOf,
   openObjectStore,
@@ -61,6 +62,11 @@ export class AgentStore implements CheckpointStorePort {
     const { store } = this.#config.checkpoint;
     if (store === this.location.store) return undefined;
     return `its configuration still names the former checkpoint store ${store}, where it would look after the loss of its disk. Join it with its new file, or enrol it again, and restart its agent. Keep the former store until then`;
+  }
+
+  /** Set while the host names a proxy that requests to this store do not use. */
+  get ignoredProxy(): string | undefined {
+    return ignoredProxy(this.location.store);
   }
 
   /** The ids in the key file that this agent and its processes use from now on. None without a readable one. */

@@ -15,6 +15,8 @@ export interface Habits {
   readonly writeGapMs?: number;
   /** A DELETE of an absent object gets 404. */
   readonly deletesOnlyPresent?: boolean;
+  /** Default: the bucket has never had versions. */
+  readonly versioning?: "Enabled" | "Suspended";
   /** The content of the bucket's `LifecycleConfiguration`. */
   readonly lifecycle?: string;
 }
@@ -102,7 +104,10 @@ export class ImitatedProvider {
   }
 
   #ofBucket(query: URLSearchParams): Reply {
-    const { lifecycle } = this.#habits;
+    const { lifecycle, versioning } = this.#habits;
+    const status = versioning === undefined ? "" : `<Status>${versioning}</Status>`;
+    if (query.has("versioning"))
+      return { status: 200, body: `<VersioningConfiguration>${status}</VersioningConfiguration>` };
     if (query.has("lifecycle") && lifecycle !== undefined)
       return { status: 200, body: `<LifecycleConfiguration>${lifecycle}</LifecycleConfiguration>` };
     if (!query.has("list-type")) return refusal(501, "NotImplemented");

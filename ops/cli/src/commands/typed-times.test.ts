@@ -2,19 +2,70 @@
 import { expect, test } from "vitest";
 import { checkpointArgument, timeArgument } from "./typed-times.js";
 
-test.each(["Tue Dec 29 14:44:13 UTC 2026", "Tue, 29 Dec 2026 14:44:13 GMT", "December 29, 2026 15:44:13 +0100"])(
-  "%s is read",
+test.each([
+  "Tue Dec 29 14:44:13 UTC 2026",
+  "Tue Dec 29 15:44:13 CET 2026",
+  "Tue Dec 29 03:44:13 PM CET 2026",
+  "Tue 29 Dec 2026 09:44:13 AM EST",
+  "Tue Dec 29 17:44:13 +03 2026",
+  "Tue Dec 29 11:14:13 -0330 2026",
+  "Wed Dec 30 01:44:13 AEDT 2026",
+  "Tue 2026-12-29 14:44:13 UTC",
+  "Tue 2026-12-29 23:44:13 JST",
+  "Tue, 29 Dec 2026 14:44:13 GMT",
+  "Tuesday, 29-Dec-2026 14:44:13 GMT",
+  "Dec-29-2026 14:44:13Z",
+  "29/Dec/2026:15:44:13 +0100",
+  "December 29, 2026 15:44:13 +0100",
+  "December 29, 2026, 15:44:13 (UTC+01:00)",
+  "December 29, 2026, 06:44:13 (UTC-08:00)",
+  "December 29, 2026, 14:44:13 (UTC)",
+  "December 29, 2026 at 8:14:13\u202fPM GMT+5:30",
+  "Dec. 29, 2026, 9:44:13 a.m. UTC\u221205:00",
+  "2026-12-29 15:44:13 (UTC+01:00)",
+  "2026-12-29 15:44:13.000 CET",
+  "2026-12-29 22:44:13 +0800 CST",
+  "2026/12/29 15:44:13 GMT +0100",
+  "Tue Dec 29 2026 15:44:13 GMT+0100 (Central European Standard Time)",
+])("%s is read", (text) => {
+  expect(timeArgument(text)).toBe(Date.parse("2026-12-29T14:44:13Z"));
+  expect(checkpointArgument(text)).toBe("2026-12-29T14:44:13.000Z");
+});
+
+test.each(["Dec 29, 2026, 2:44:13 PM", "29 December 2026", "2026/12/29", "2026/1/5 7:05", "Sept 2026"])(
+  "%s is in this computer's zone",
   (text) => {
-    expect(timeArgument(text)).toBe(Date.parse("2026-12-29T14:44:13Z"));
+    expect(timeArgument(text)).toBe(Date.parse(text));
   },
 );
 
-test.each(["Tue Dec 29 14:44:13 CST 2026", "01/12/2026 12:00", "31 Nov 2026 12:00 UTC", "2030"])(
-  "%s is refused",
-  (text) => {
-    expect(() => timeArgument(text)).toThrow("It is a time such as");
-  },
-);
+test.each([
+  "Tue Dec 29 14:44:13 CST 2026",
+  "01/12/2026 12:00",
+  "2030",
+  "Dec 29 14:44:13",
+  "December 29, 2026, 17:30:00 (Berlin)",
+  "December 29, 2026, 17:30:00 (UTC+25:00)",
+  "December 29, 2026, 17:30:00 UTC (UTC+01:00)",
+  "December 29, 2026, 17:30:00 18:00:00",
+  "December 29 30, 2026",
+  "before December 29, 2026",
+  "Mon 2026-12-29 14:44:13 UTC",
+  "Tue 2026-12-29 14:44:13 UTC; 5min ago",
+])("%s is refused", (text) => {
+  expect(() => timeArgument(text)).toThrow("It is a time such as");
+});
+
+test.each([
+  ["Tue 2026-12-29 14:44:13 IST", "IST is the name of several time zones"],
+  ["31 Nov 2026 12:00 UTC", "there is no day 2026-11-31"],
+])("%s is not taken for a checkpoint's id", (text, cause) => {
+  expect(() => checkpointArgument(text)).toThrow(cause);
+});
+
+test.each(["latest", "regions", "0000000001-20261229T144413Z-d0-0123abcd"])("%s is no time", (text) => {
+  expect(checkpointArgument(text)).toBe(text);
+});
 
 test("a time of day that is about to come selects no checkpoint of yesterday", () => {
   const zone = new Date().getUTCHours() < 12 ? 0 : -12; // Keeps the next hour within the same day.

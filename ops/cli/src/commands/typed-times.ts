@@ -3,10 +3,10 @@ import { asAppError, type ReadTime, readTime, TIME_FORMS } from "@patina/base";
 import { systemNow } from "@patina/system";
 import { InvalidArgumentError } from "commander";
 import { note } from "../output.js";
+import { rewritePrintedTime } from "./printed-time.js";
 
 export const TIME_HELP = "a time such as `10 minutes ago`, 14:32 or 2026-12-22T14:32Z";
 
-const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const HALF_DAY_MS = 12 * 3_600_000;
 const IN_UTC = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 
@@ -43,27 +43,10 @@ function understood(text: string): ReadTime | undefined {
 function read(text: string): ReadTime | undefined {
   try {
     const zoneMsAt = (atMs: number): number => -new Date(atMs).getTimezoneOffset() * 60_000;
-    return readTime(text, { nowMs: systemNow().wallMs, zoneMsAt }) ?? printedByProgram(text);
+    const context = { nowMs: systemNow().wallMs, zoneMsAt };
+    return readTime(text, context) ?? readTime(rewritePrintedTime(text) ?? "", context);
   } catch (thrown) {
     const { message, hint = "" } = asAppError(thrown);
     throw new InvalidArgumentError(`It cannot be meant: ${message}. ${hint}`);
   }
-}
-
-/**
- * Such as the output of `date`, or an HTTP header. JavaScript finds a date in nearly any text, so this takes only those that have one meaning:
- * no day and month as numbers before the year, and no zone such as CST, which is in China and in America.
- */
-function printedByProgram(text: string): ReadTime | undefined {
-  const words: string[] = text.toLowerCase().match(/[a-z]+/g) ?? [];
-  const month = MONTHS.findIndex((name) => words.some((word) => word.startsWith(name)));
-  const hasYear = /\b\d{4}\b/.test(text);
-  const isPlain = /^\d{4}\/\d\d?\/\d\d?\b/.test(text) || (month >= 0 && hasYear && !words.includes("cst"));
-  const atMs = isPlain ? Date.parse(text) : NaN;
-  if (Number.isNaN(atMs)) return undefined;
-  // JavaScript takes 31 November for 1 December.
-  const day = /(?:^|\s)(\d\d?)(?=[\s,])/.exec(text)?.[1] ?? "1";
-  const isReal =
-    month < 0 || new Date(Date.UTC(new Date(atMs).getUTCFullYear(), month, Number(day))).getUTCMonth() === month;
-  return isReal ? { atMs } : undefined;
 }

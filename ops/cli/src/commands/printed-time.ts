@@ -1,0 +1,136 @@
+/**
+ * Rewrites a time as `date`, `systemctl`, HTTP or a cloud's console prints it into the form that `readTime` reads. Every word must
+ * have a meaning here: `Date.parse` skips what it does not know, and so reads another time without a word.
+ */
+import { AppError, TIME_FORMS } from "@patina/base";
+
+const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+const WEEKDAYS = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
+
+/** By their hours ahead of UTC, the names that the time zone database has for one offset. Mail's standard gives CDT and PST to America. */
+const ZONES: readonly (readonly [hours: number, names: string])[] = [
+  [-11, "sst"],
+  [-10, "hst"],
+  [-9, "akst hdt"],
+  [-8, "akdt pst"],
+  [-7, "mst pdt"],
+  [-6, "mdt"],
+  [-5, "cdt est"],
+  [-4, "ast edt"],
+  [-3.5, "nst"],
+  [-3, "adt"],
+  [-2.5, "ndt"],
+  [0, "gmt ut utc wet z"],
+  [1, "bst cet wat west"],
+  [2, "cat cest eet sast"],
+  [3, "eat eest idt msk"],
+  [5, "pkt"],
+  [7, "wib"],
+  [8, "awst hkt wita"],
+  [9, "jst kst wit"],
+  [9.5, "acst"],
+  [10, "aest chst"],
+  [10.5, "acdt"],
+  [11, "aedt"],
+  [12, "nzst"],
+  [13, "nzdt"],
+];
+const ZONE_MINUTES = new Map(
+  ZONES.flatMap(([hours, names]) => names.split(" ").map((it) => [it, hours * 60] as const)),
+);
+/** In America and China, and in India, Ireland and Israel. */
+const AMBIGUOUS_ZONES = new Set(["cst", "ist"]);
+
+const NUMERIC_DAY = /\b(\d{4})([-/])(\d\d?)\2(\d\d?)(?:t(?=\d)|\b)/;
+/** Such as `29-Dec-2026`, whose dashes are no offsets. */
+const JOINED_DAY = /\b([a-z\d]+)([-/.])([a-z]{3,}|(?<=[a-z].)\d\d?)\2(\d+)\b:?/;
+const CLOCK = /(?<![\d+-])(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?)(?!\d) *(?:([ap])\.?m\b\.?)?/;
+const OFFSET = /(?:\b(?:utc|gmt|ut) *)?([+-])(\d\d?)(?::?([0-5]\d))?(?![\d:])/g;
+/** JavaScript spells the zone out after its offset. */
+const SPELLED_ZONE = /(?<=gmt[+-]\d{4}) \([^\d()]+\)$/;
+
+interface Parts {
+  year?: string;
+  month?: number;
+  day?: string;
+  weekday?: number;
+  relativeDay?: string;
+  readonly zoneMinutes: Set<number>;
+  ambiguousZone?: string;
+}
+
+/** Undefined for a text that is no such time. Throws `bad-request` for one that has two meanings. */
+export function rewritePrintedTime(typed: string): string | undefined {
+  const parts: Parts = { zoneMinutes: new Set() };
+  let clock: string | undefined;
+  const rest = typed
+    .toLowerCase()
+    .replaceAll("\u2212", "-")
+    .replaceAll(/\s+/g, " ")
+    .trim()
+    .replace(SPELLED_ZONE, "")
+    .replace(NUMERIC_DAY, (_, year: string, __, month: string, day: string) => {
+      Object.assign(parts, { year, month: Number(month), day });
+      return " ";
+    })
+    .replace(JOINED_DAY, " $1 $3 $4 ")
+    .replace(CLOCK, (_, time: string, half: string | undefined) => {
+      clock = half === undefined ? time : `${time} ${half}m`;
+      return " ";
+    })
+    .replaceAll(OFFSET, (_, sign: string, hours: string, minutes = "0") => {
+      parts.zoneMinutes.add((sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)));
+      return " ";
+    });
+  const words = rest.split(/[ ,()]+|\.(?: |$)/).filter((word) => word !== "" && word !== "at");
+  if (!words.every((word) => place(word, parts))) return undefined;
+  const day = dayOf(typed, parts);
+  if (day === undefined || (clock === undefined && parts.year === undefined)) return undefined;
+  return `${day} ${clock ?? "00:00"}${zoneOf(typed, parts)}`.trim();
+}
+
+/** False for a word without a meaning, or whose place is taken. */
+function place(word: string, parts: Parts): boolean {
+  const set = <Key extends keyof Parts>(key: Key, value: Parts[Key]): boolean => {
+    const isFree = parts[key] === undefined;
+    parts[key] = value;
+    return isFree;
+  };
+  const zone = ZONE_MINUTES.get(word);
+  if (zone !== undefined) return parts.zoneMinutes.add(zone).size > 0;
+  if (AMBIGUOUS_ZONES.has(word)) return set("ambiguousZone", word);
+  if (word === "today" || word === "yesterday") return set("relativeDay", word);
+  if (/^\d{4}$/.test(word)) return set("year", word);
+  if (/^\d\d?$/.test(word)) return set("day", word);
+  const name = /^[a-z]+$/.test(word) ? word.slice(0, 3) : "";
+  if (MONTHS.includes(name)) return set("month", MONTHS.indexOf(name) + 1);
+  return WEEKDAYS.includes(name) && set("weekday", WEEKDAYS.indexOf(name));
+}
+
+/** Empty for a time without a day. Undefined for a part of one. */
+function dayOf(typed: string, { year, month, day, weekday, relativeDay }: Parts): string | undefined {
+  if ((year ?? month ?? day ?? weekday) === undefined) return relativeDay ?? "";
+  if (year === undefined || month === undefined || relativeDay !== undefined) return undefined;
+  const date = `${year}-${twoDigits(month)}-${twoDigits(day ?? 1)}`;
+  if (weekday === undefined || new Date(Date.UTC(Number(year), month - 1, Number(day ?? 1))).getUTCDay() === weekday)
+    return date;
+  throw twoMeanings(`${typed} names another day of the week than ${date} has`, "Correct one of them.");
+}
+
+function zoneOf(typed: string, { zoneMinutes, ambiguousZone }: Parts): string {
+  const [minutes, other] = zoneMinutes;
+  const remedy = "Write one offset in its place, such as +08:00.";
+  if (other !== undefined) throw twoMeanings(`${typed} names two time zones`, remedy);
+  if (minutes !== undefined)
+    return ` ${minutes < 0 ? "-" : "+"}${twoDigits(Math.floor(Math.abs(minutes) / 60))}:${twoDigits(Math.abs(minutes) % 60)}`;
+  if (ambiguousZone === undefined) return "";
+  throw twoMeanings(`${ambiguousZone.toUpperCase()} is the name of several time zones`, remedy);
+}
+
+function twoMeanings(message: string, remedy: string): AppError {
+  return new AppError("bad-request", message, { hint: `${remedy} It is a time such as ${TIME_FORMS}.` });
+}
+
+function twoDigits(number: number | string): string {
+  return String(number).padStart(2, "0");
+}

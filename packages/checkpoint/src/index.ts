@@ -94,7 +94,7 @@ export { packInCallingThread, unpackInCallingThread } from "./taking/chunking.js
 export { takeCheckpoint } from "./taking/take.js";
 export { markUnrestorable, verifyCheckpoint, type VerifyReport } from "./restoring/verify.js";
 export { ignoredProxy } from "./s3/ignored-proxy.js";
-export { DEFAULT_S3_LIMITS, type S3Limits } from "./s3/s3-limits.js";
+export { DEFAULT_S3_LIMITS } from "./s3/s3-limits.js";
 export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";
 export { type CatalogEntry, ifReadable, includes, tipsOf } from "./manifest/branches.js";
 export { readNewestManifests } from "./manifest/newest-checkpoints.js";

@@ -31,7 +31,7 @@ afterEach(() => {
 
 async function serve(listener: RequestListener): Promise<string> {
   const server = createServer(listener);
-  onTestFinished(() => void server.close().closeAllConnections());
+  onTestFinished(() => server.close().closeAllConnections());
   await once(server.listen(0, "127.0.0.1"), "listening");
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }

@@ -174,7 +174,8 @@ test("a run of 500s is no fault of the backup, in a check or in a test restore",
   for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]) vi.stubEnv(name, "test");
   vi.stubEnv("AWS_PROFILE", undefined);
   const server = createServer((_, answer) => answer.writeHead(500).end("<Error><Code>InternalError</Code></Error>"));
-  onTestFinished(() => void (vi.unstubAllEnvs(), server.close().closeAllConnections()));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  onTestFinished(() => server.close().closeAllConnections());
   await once(server.listen(0, "127.0.0.1"), "listening");
   const url = `s3://bucket?endpoint=http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const failing = openObjectStore(url, { s3Limits: { attempts: 1 } });

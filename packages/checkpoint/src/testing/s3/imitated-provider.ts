@@ -17,6 +17,8 @@ export interface Habits {
   readonly deletesOnlyPresent?: boolean;
   /** Default: the bucket has never had versions. */
   readonly versioning?: "Enabled" | "Suspended";
+  /** The only access key id that it knows. Default: all. */
+  readonly keyId?: string;
   /** The content of the bucket's `LifecycleConfiguration`. */
   readonly lifecycle?: string;
 }
@@ -75,7 +77,12 @@ export class ImitatedProvider {
     const { pathname, searchParams: query } = new URL(asked.url ?? "", "http://store");
     const key = decodeURIComponent(pathname.slice("/bucket/".length));
     const method = key === "" ? "LIST" : (asked.method as Exchange["method"]);
-    const reply = key === "" ? this.#ofBucket(query) : this.#ofObject(asked, key, sent);
+    const isKnown = asked.headers.authorization?.includes(`Credential=${this.#habits.keyId ?? ""}`) === true;
+    const reply = !isKnown
+      ? refusal(403, "InvalidAccessKeyId")
+      : key === ""
+        ? this.#ofBucket(query)
+        : this.#ofObject(asked, key, sent);
     const bytes = method === "HEAD" ? 0 : Buffer.byteLength(reply.body ?? "");
     this.exchanges.push({ method, key: query.get("prefix") ?? key, bytes });
     return reply;

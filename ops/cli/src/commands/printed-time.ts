@@ -40,6 +40,8 @@ const ZONE_MINUTES = new Map(
 );
 /** In America and China, and in India, Ireland and Israel. */
 const AMBIGUOUS_ZONES = new Set(["cst", "ist"]);
+/** A computer in one of these zones prints a name of the United States for its own time. */
+const AMBIGUOUS_AT_HOME: Readonly<Record<string, string>> = { "Asia/Manila": "pst", "America/Havana": "cdt" };
 
 const NUMERIC_DAY = /\b(\d{4})([-/])(\d\d?)\2(\d\d?)(?:t(?=\d)|\b)/;
 /** Such as `29-Dec-2026`, whose dashes are no offsets. */
@@ -60,7 +62,7 @@ interface Parts {
 }
 
 /** Undefined for a text that is no such time. Throws `bad-request` for one that has two meanings. */
-export function rewritePrintedTime(typed: string): string | undefined {
+export function rewritePrintedTime(typed: string, homeZone: string): string | undefined {
   const parts: Parts = { zoneMinutes: new Set() };
   let clock: string | undefined;
   const rest = typed
@@ -83,22 +85,22 @@ export function rewritePrintedTime(typed: string): string | undefined {
       return " ";
     });
   const words = rest.split(/[ ,()]+|\.(?: |$)/).filter((word) => word !== "" && word !== "at");
-  if (!words.every((word) => place(word, parts))) return undefined;
+  if (!words.every((word) => place(word, parts, homeZone))) return undefined;
   const day = dayOf(typed, parts);
   if (day === undefined || (clock === undefined && parts.year === undefined)) return undefined;
   return `${day} ${clock ?? "00:00"}${zoneOf(typed, parts)}`.trim();
 }
 
 /** False for a word without a meaning, or whose place is taken. */
-function place(word: string, parts: Parts): boolean {
+function place(word: string, parts: Parts, homeZone: string): boolean {
   const set = <Key extends keyof Parts>(key: Key, value: Parts[Key]): boolean => {
     const isFree = parts[key] === undefined;
     parts[key] = value;
     return isFree;
   };
+  if (AMBIGUOUS_ZONES.has(word) || AMBIGUOUS_AT_HOME[homeZone] === word) return set("ambiguousZone", word);
   const zone = ZONE_MINUTES.get(word);
   if (zone !== undefined) return parts.zoneMinutes.add(zone).size > 0;
-  if (AMBIGUOUS_ZONES.has(word)) return set("ambiguousZone", word);
   if (word === "today" || word === "yesterday") return set("relativeDay", word);
   if (/^\d{4}$/.test(word)) return set("year", word);
   if (/^\d\d?$/.test(word)) return set("day", word);

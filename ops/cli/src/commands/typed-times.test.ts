@@ -1,5 +1,6 @@
 /** Texts that other programs print, and times that could be misread. */
 import { expect, test } from "vitest";
+import { rewritePrintedTime } from "./printed-time.js";
 import { checkpointArgument, timeArgument } from "./typed-times.js";
 
 test.each([
@@ -61,6 +62,12 @@ test.each([
   ["31 Nov 2026 12:00 UTC", "there is no day 2026-11-31"],
 ])("%s is not taken for a checkpoint's id", (text, cause) => {
   expect(() => checkpointArgument(text)).toThrow(cause);
+});
+
+test("PST is refused where `date` prints it for another zone", () => {
+  const text = "Tue Dec 29 22:44:13 PST 2026";
+  expect(rewritePrintedTime(text, "Europe/Berlin")).toBe("2026-12-29 22:44:13 -08:00");
+  expect(() => rewritePrintedTime(text, "Asia/Manila")).toThrow("several time zones");
 });
 
 test.each(["latest", "regions", "0000000001-20261229T144413Z-d0-0123abcd"])("%s is no time", (text) => {

@@ -44,7 +44,10 @@ function read(text: string): ReadTime | undefined {
   try {
     const zoneMsAt = (atMs: number): number => -new Date(atMs).getTimezoneOffset() * 60_000;
     const context = { nowMs: systemNow().wallMs, zoneMsAt };
-    return readTime(text, context) ?? readTime(rewritePrintedTime(text) ?? "", context);
+    return (
+      readTime(text, context) ??
+      readTime(rewritePrintedTime(text, Intl.DateTimeFormat().resolvedOptions().timeZone) ?? "", context)
+    );
   } catch (thrown) {
     const { message, hint = "" } = asAppError(thrown);
     throw new InvalidArgumentError(`It cannot be meant: ${message}. ${hint}`);

@@ -15,7 +15,7 @@ export { isFutureDated, newestAt } from "./manifest/future-dated.js";
 export { listCheckpoints, readChain, readManifest, timeOf } from "./manifest/catalog.js";
 export { type Branches, type Chain, ChainSearch, type Damaged } from "./manifest/chain-search.js";
 export { damagedCheckpoint, damageIn, type Finding } from "./manifest/damage.js";
-export { isDamage, isOutage, isUnreadable, isWrongStore } from "./store-failure.js";
+export { isDamage, isOutage, isUnreadable, isWrongStore, mayPass } from "./store-failure.js";
 export type { Examination, Probe } from "./doctor/examination.js";
 export { examineStore } from "./doctor/examine-store.js";
 export { findSettings } from "./doctor/find-settings.js";

@@ -80,3 +80,13 @@ export function isUnreadable(thrown: unknown): thrown is AppError {
 export function isWrongStore(thrown: unknown): boolean {
   return thrown instanceof AppError && thrown.code in OF_GUARDS;
 }
+
+/**
+ * Whether a starting agent should wait: the failure may end without a change to the agent's files. Somebody can repair the server or
+ * its rights, take back a move, or bring an object back from the archive.
+ */
+export function mayPass(thrown: unknown): boolean {
+  if (!(thrown instanceof AppError)) return false;
+  if (thrown.code === "object-store-moved" || thrown.code === "object-store-archived") return true;
+  return isOutage(thrown) || (failureOf(thrown) === "refusal" && !isWrongStore(thrown));
+}

@@ -32,6 +32,7 @@ import {
   foreignStore,
   standingOf,
   listCheckpoints,
+  mayPass,
   newestAt,
   noteLostWrites,
   type Manifest,
@@ -125,7 +126,7 @@ export async function prepareDataDir(start: Start): Promise<number> {
     } catch (thrown) {
       const { code, message: reason } = asAppError(thrown);
       const canServe = lookWithinMs !== undefined && !needsStore;
-      if (!canServe && !code.startsWith("object-store")) throw thrown;
+      if (!canServe && !mayPass(thrown)) throw thrown;
       const details = { code, reason };
       // A seed may have missed a rollback. The store corrects that once it answers, but one that has moved never will.
       const mayAsk = present === undefined && (code !== "object-store-moved" || !needsStore);

@@ -18,6 +18,13 @@ export const PLANTED_CLOCKS = [
     test: RULES,
   },
   {
+    name: "clocks: one witness confirms the clock of a starting agent",
+    file: CLOCK,
+    from: "this.#hasMajority(steady, [steady, ...believed])",
+    to: "[...theirs, ...believed].some((it) => this.#agree(it, steady))",
+    test: "ops/sim/src/run/few-seeds.test.ts",
+  },
+  {
     name: "clocks: one peer moves a confirmed time",
     file: CLOCK,
     from: "if (this.#isConfirmed) this.#disputedOffsetMs",

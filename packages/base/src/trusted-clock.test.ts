@@ -46,6 +46,35 @@ test.each([[[peer(0), peer(0)]], [[peer(0, 0)]]])(
 );
 
 test.each([
+  ["knows that its own is wrong", peer(2, 0)],
+  ["has just started too", peer(2)],
+  ["believes it", peer(2, 2)],
+])("a starting agent takes the confirmed time, although one peer has the same wrong clock and %s", (_, alike) => {
+  const clock = new TrustedClock(at(2));
+  clock.hear([alike, peer(0, 0), peer(0, 0)], at(2));
+  expect(stateOf(clock, 2)).toEqual([0, 0, "wrong"]);
+});
+
+test("half of the starting agents confirm no time, and stamp by the earliest clock", () => {
+  const clock = new TrustedClock(at(2));
+  clock.hear([peer(2), peer(0), peer(0)], at(2));
+  expect([clock.isConfirmed, ...stateOf(clock, 2)]).toEqual([false, 2, 0, "disputed"]);
+});
+
+test("the time before a jump counts again once most agents believe it", () => {
+  const clock = confirmed();
+  clock.followHost(at(2));
+  clock.hear([peer(0)], at(2));
+  expect(stateOf(clock, 2)).toEqual([0, 0, "wrong"]);
+});
+
+test("a peer that agrees does not hide the half of a cluster that has confirmed another time", () => {
+  const clock = confirmed();
+  clock.hear([peer(0, 0), peer(2, 2), peer(2, 2)], at(0));
+  expect(stateOf(clock, 0)).toEqual([0, 0, "disputed"]);
+});
+
+test.each([
   [peer(2), undefined],
   [peer(-2), undefined],
   [peer(2, 0), undefined],

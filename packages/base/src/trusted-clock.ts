@@ -95,16 +95,14 @@ export class TrustedClock {
   hear(witnesses: readonly TimeWitness[], host: Now): void {
     if (witnesses.length === 0) return;
     const [own, theirs] = [offsetOf(host), witnesses.map(({ clockOffsetMs }) => clockOffsetMs)];
-    const clocks = [own, ...theirs];
-    const hasMajority = (offsetMs: number): boolean =>
-      2 * clocks.filter((it) => this.#agree(it, offsetMs)).length > clocks.length;
-    const winner = [own, this.#offsetMs, ...theirs].find(hasMajority);
+    const winner = [own, this.#offsetMs, ...theirs].find((it) => this.#hasMajority(it, [own, ...theirs]));
     if (winner !== undefined) return this.#trust(winner);
-    // Without a majority, a clock that has run evenly counts for more than one that has jumped or has just started.
-    const trusted = witnesses.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
+    // The clocks disagree, so the times that the agents believe decide. One witness is not enough: two clocks can be wrong alike.
     const steady = this.#beforeJumpMs ?? this.#offsetMs;
-    if ([...theirs, ...trusted].some((it) => this.#agree(it, steady))) return this.#trust(steady);
-    if (this.#isConfirmed) this.#disputedOffsetMs = trusted[0];
+    const believed = witnesses.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
+    if (this.#hasMajority(steady, [steady, ...believed])) return this.#trust(steady);
+    const trusted = witnesses.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
+    if (this.#isConfirmed) this.#disputedOffsetMs = trusted.find((it) => !this.#agree(it, steady));
     else if (trusted.length > 0) this.#trust(Math.min(...trusted));
     else this.#disputedOffsetMs = Math.min(...theirs);
   }
@@ -120,6 +118,10 @@ export class TrustedClock {
   #trust(offsetMs: number): void {
     [this.#offsetMs, this.#isConfirmed] = [offsetMs, true];
     this.#beforeJumpMs = this.#knownOffsetMs = this.#disputedOffsetMs = undefined;
+  }
+
+  #hasMajority(offsetMs: number, clocks: readonly number[]): boolean {
+    return 2 * clocks.filter((it) => this.#agree(it, offsetMs)).length > clocks.length;
   }
 
   #agree(oneMs: number, otherMs: number): boolean {

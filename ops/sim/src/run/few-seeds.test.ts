@@ -159,3 +159,36 @@ test("a repair in a large cluster ends, though a change goes into quarantine aft
 test("a disk that was copied right after it got a new id does not issue that id's versions twice", () => {
   expect(runSeed(1415).problems).toEqual([]);
 });
+
+/** Each node's wall clock runs at its own speed, and those of the nodes 0 and 1 happen to agree. */
+function twoAgree(nodes: number, faults: Plan["faults"]): Plan {
+  return {
+    ...parted(nodes),
+    classes: ["clock-drift", "lost-disk", "mass-restart"],
+    clockDrifts: [8.9, 8.95, 6, 4, 2].slice(0, nodes),
+    faults,
+    writes: 0,
+    evictAfterMs: undefined,
+  };
+}
+
+const STARTS_EMPTY: Plan["faults"] = [
+  { atMs: 8000, fault: { kind: "empty-disk", node: 0 } },
+  { atMs: 9000, fault: { kind: "restart", node: 0 } },
+];
+
+test("a starting member takes its cluster's time, although one wrong clock agrees with its own (seed 930211)", () => {
+  expect(runSeed(930211, { plan: twoAgree(4, STARTS_EMPTY) }).problems).toEqual([]);
+});
+
+test("two clocks of five confirm no time after all members have restarted (seed 930238)", () => {
+  const faults = [2, 3, 4, 0, 1].flatMap((node, turn): Plan["faults"] => [
+    { atMs: 8000, fault: { kind: node === 1 ? "empty-disk" : "crash", node } },
+    { atMs: 9000 + 10 * turn, fault: { kind: "restart", node } },
+  ]);
+  expect(runSeed(930238, { plan: twoAgree(5, faults) }).problems).toEqual([]);
+});
+
+test("a cluster converges once the stamps fall due that two wrong clocks of three have confirmed", () => {
+  expect(runSeed(930211, { plan: twoAgree(3, STARTS_EMPTY) }).problems).toEqual([]);
+});

@@ -19,6 +19,7 @@ export class Clocks {
   readonly #clocks: WallClock[];
   readonly #processes = new Map<number, { readonly clock: TrustedClock; askedMs: number }>();
   readonly #witnessesOf: (node: number) => readonly number[];
+  #sharedLeadMs = 0;
 
   /** `witnessesOf` gives the running nodes that a node reaches. */
   constructor(
@@ -44,7 +45,9 @@ export class Clocks {
     const { clock } = process;
     if (nowMs - process.askedMs >= ASK_EVERY_MS) {
       process.askedMs = nowMs;
-      const witnesses = this.#witnessesOf(node).flatMap(
+      const others = this.#witnessesOf(node);
+      if (others.length > 0) this.#noteShared([node, ...others], nowMs);
+      const witnesses = others.flatMap(
         (other) => this.#processes.get(other)?.clock.testimony(this.#hostNow(other, nowMs)) ?? [],
       );
       if (witnesses.length === 0) clock.followHost(host);
@@ -66,17 +69,22 @@ export class Clocks {
     clock.frozen = { untilMs: nowMs + forMs, wallMs: this.#wallMs(clock, nowMs) };
   }
 
-  /** How far most clocks are ahead together. No member can tell that from the right time. */
-  sharedLeadMs(nowMs: number): number {
-    const leads = this.#clocks.map((clock) => this.#wallMs(clock, nowMs) - EPOCH_MS - nowMs);
-    const isShared = (ms: number): boolean =>
-      2 * leads.filter((it) => Math.abs(it - ms) <= TOLERANCE_MS).length > leads.length;
-    return Math.max(0, ...leads.filter(isShared));
+  /** How far most clocks of one comparison have ever been ahead together. No member can tell that from the right time. */
+  get sharedLeadMs(): number {
+    return this.#sharedLeadMs;
   }
 
   /** Corrects all clocks. A stamp from the future stays in the future. */
   heal(): void {
     for (const clock of this.#clocks) Object.assign(clock, { offsetMs: 0, drift: 0, frozen: undefined });
+  }
+
+  /** Reads only the hosts' clocks, so that a wrong belief of an agent earns no time. */
+  #noteShared(nodes: readonly number[], nowMs: number): void {
+    const leads = nodes.map((node) => this.#hostNow(node, nowMs).wallMs - EPOCH_MS - nowMs);
+    const isShared = (ms: number): boolean =>
+      2 * leads.filter((it) => Math.abs(it - ms) <= TOLERANCE_MS).length > leads.length;
+    this.#sharedLeadMs = Math.max(this.#sharedLeadMs, ...leads.filter(isShared));
   }
 
   #hostNow(node: number, nowMs: number): Now {

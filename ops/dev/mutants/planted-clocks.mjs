@@ -25,6 +25,20 @@ export const PLANTED_CLOCKS = [
     test: "ops/sim/src/run/few-seeds.test.ts",
   },
   {
+    name: "clocks: a start that was accepted from the future shuts the next one out",
+    file: "packages/membership/src/roster.ts",
+    from: "order < 0 && !isOvertaken",
+    to: "order < 0",
+    test: "ops/sim/src/run/few-seeds.test.ts",
+  },
+  {
+    name: "clocks: the datagrams after a start from the future count as replays",
+    file: "packages/security/src/datagrams/sealer.ts",
+    from: " || sender.boot > wallMs + bootAheadMs",
+    to: "",
+    test: "packages/security/src/datagrams/sealer.test.ts",
+  },
+  {
     name: "clocks: one peer moves a confirmed time",
     file: CLOCK,
     from: "if (this.#isConfirmed) this.#disputedOffsetMs",

@@ -176,6 +176,19 @@ describe("a rumour", () => {
     expect(talk.stateOf(member)?.state).toBe("left");
   });
 
+  test("does not replace a start that lies in the future since our clock was corrected, but the node itself does", () => {
+    const talk = new Conversation();
+    talk.clockMs += 3_600_000;
+    talk.hear({ ...third, boot: WALL_MS + 3_600_000 });
+    const restarted: Member = { ...third, boot: WALL_MS };
+    talk.hear(restarted);
+    talk.clockMs -= 3_600_000;
+    talk.hear(peer, { kind: "rumour", member: restarted });
+    expect(talk.stateOf(third)?.boot).toBe(WALL_MS + 3_600_000);
+    talk.hear(restarted);
+    expect(talk.stateOf(third)).toMatchObject({ boot: WALL_MS, state: "alive" });
+  });
+
   test("that a dead node is alive does not revive it, but makes us ask the node itself", () => {
     const talk = new Conversation();
     talk.hear(peer, { kind: "rumour", member: { ...third, state: "dead" }, ageMs: 0 });

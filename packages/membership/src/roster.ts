@@ -1,8 +1,9 @@
 /**
  * All nodes that this node knows, including itself: one record per node id, with tombstones. Every change of the table passes
- * through `offer`, which adds three rules to the order in `member.ts`:
+ * through `offer`, which adds four rules to the order in `member.ts`:
  *
  *   implausible   a boot number from the future, or a large jump of the incarnation, is refused, because no node could refute it
+ *   overtaken     a boot number that was accepted, and lies in the future now, yields to what the node itself says
  *   unverified    a third party's "alive" never revives a dead node of the same boot: the node itself is asked
  *   expired       a tombstone older than its lifetime is not accepted again
  */
@@ -98,7 +99,9 @@ export class Roster {
       known.goneSinceMs = Math.min(known.goneSinceMs, now.monotonicMs - ageMs);
       return { kind: "known" };
     }
-    if (order < 0) return { kind: "stale" };
+    // A node that finds its start numbered in the future starts again with a lower number.
+    const isOvertaken = firstHand && this.#isAhead(known.member, now) && !this.#isAhead(member, now);
+    if (order < 0 && !isOvertaken) return { kind: "stale" };
     const sameBoot = member.boot === known.member.boot;
     if (!firstHand && sameBoot && isGone(known.member) && !isGone(member)) return { kind: "unverified" };
     const previous = known.member;
@@ -114,7 +117,7 @@ export class Roster {
     const known = member.nodeId === this.#self.nodeId ? this.#self : this.#known.get(member.nodeId)?.member;
     // A boot number that was accepted once stays valid if our clock is set back. Otherwise that node could never be declared
     // dead.
-    if (member.boot > Math.max(now.wallMs + this.#config.bootAheadMs, known?.boot ?? 0)) return false;
+    if (this.#isAhead(member, now) && member.boot > (known?.boot ?? 0)) return false;
     const base = known?.boot === member.boot ? known.incarnation : 0;
     return member.incarnation - base <= this.#config.incarnationJumpMax;
   }
@@ -159,6 +162,10 @@ export class Roster {
     const forgotten = this.#forgotten;
     if (forgotten.length > 0) this.#forgotten = [];
     return forgotten;
+  }
+
+  #isAhead({ boot }: Member, { wallMs }: Now): boolean {
+    return boot > wallMs + this.#config.bootAheadMs;
   }
 
   #add(member: Member, ageMs: number, now: Now): Offer {

@@ -192,3 +192,14 @@ test("two clocks of five confirm no time after all members have restarted (seed 
 test("a cluster converges once the stamps fall due that two wrong clocks of three have confirmed", () => {
   expect(runSeed(930211, { plan: twoAgree(3, STARTS_EMPTY) }).problems).toEqual([]);
 });
+
+test("a member that was alone and ahead accepts the lower start of a peer whose clock is corrected too (seed 940211)", () => {
+  const faults: Plan["faults"] = [
+    ...[0, 2].map((node) => ({ atMs: 1000, fault: { kind: "leave", node } }) as const),
+    { atMs: 2000, fault: { kind: "step-clock", node: 1, byMs: 500_000 } },
+    { atMs: 2000, fault: { kind: "step-clock", node: 2, byMs: 520_000 } },
+    { atMs: 4000, fault: { kind: "restart", node: 2 } },
+  ];
+  const plan: Plan = { ...parted(3), classes: ["clock-step", "leave"], faults, writes: 0, evictAfterMs: undefined };
+  expect(runSeed(940211, { plan }).problems).toEqual([]);
+});

@@ -45,14 +45,16 @@ export class MemberWatch {
     this.#history = history;
   }
 
-  /** M1: the record of a known node only grows, until it is forgotten. */
-  onMember(by: Machine, member: Member, nowMs: number): void {
+  /** M1: the record of a known node only grows, until it is forgotten, or its start lies in the future of the observer's `wallMs`. */
+  onMember(by: Machine, member: Member, nowMs: number, wallMs: number): void {
     const key = `${by.index}.${by.life}`;
     const seen = this.#seen.get(key) ?? new Map<NodeId, Seen>();
     this.#seen.set(key, seen);
     const before = seen.get(member.nodeId);
     const isForgotten = before !== undefined && nowMs - before.atMs >= testAgentConfig.membership.tombstoneMs;
-    if (before !== undefined && !isForgotten && compareMembers(member, before.member) <= 0) {
+    const isAhead = ({ boot }: Member): boolean => boot > wallMs + testAgentConfig.membership.bootAheadMs;
+    const isOvertaken = before !== undefined && isAhead(before.member) && !isAhead(member);
+    if (before !== undefined && !isForgotten && !isOvertaken && compareMembers(member, before.member) <= 0) {
       this.#history.violated(
         "M1",
         `node ${by.index} went back from ${memberText(before.member)} to ${memberText(member)}`,

@@ -50,7 +50,7 @@ export class Supervisor {
     const { watch, machines, nowMs, history, coverage, plan } = this.#world;
     if (event.kind === "member") {
       if (event.member.state === "dead") watch.noteDeath(machine, event.member, machines, nowMs);
-      watch.onMember(machine, event.member, nowMs);
+      watch.onMember(machine, event.member, nowMs, this.#world.now(node).wallMs);
     } else if (event.kind === "divergence") {
       if (!history.mayDiffer) history.violated("C2", `node ${node} and ${event.peer} hold the same and differ`);
     } else if (event.kind === "restituted") {

@@ -29,6 +29,13 @@ beforeEach(() => {
 });
 
 describe("a sealed datagram", () => {
+  test("of a lower start opens once, if the last start lies in the future since the clock was corrected", () => {
+    const ahead = NOW + 3_600_000;
+    const [early, late] = [sealer(1, { boot: ahead }).seal(Buffer.from("a")), alice.seal(Buffer.from("b"))];
+    expect([bob.open(early, ahead), bob.open(late, ahead)].map(textOf)).toEqual(["a", "replayed"]);
+    expect([late, late, early].map((it) => textOf(bob.open(it, NOW)))).toEqual(["b", "replayed", "boot-ahead"]);
+  });
+
   test("opens to the original bytes of any size, and is 58 bytes longer", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: PACKET_BYTES_MAX - SEAL_BYTES }), (bytes) => {

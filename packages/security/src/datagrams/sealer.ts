@@ -136,7 +136,8 @@ export class Sealer {
     if (this.#revoked.has(node)) return "revoked";
     if (boot > wallMs + bootAheadMs) return "boot-ahead";
     if (node === self && boot === ownBoot) return "reflected";
-    if (sender === undefined || boot > sender.boot) return undefined;
+    // A start that was accepted while this clock was ahead must not shut out the next one, whose number is lower.
+    if (sender === undefined || boot > sender.boot || sender.boot > wallMs + bootAheadMs) return undefined;
     return boot < sender.boot || !sender.window.isFresh(counter) ? "replayed" : undefined;
   }
 

@@ -29,7 +29,7 @@ export class Senders {
     return this.#byNode.get(node);
   }
 
-  /** Records an authentic datagram. A later boot starts over, because its counters are unrelated to the earlier ones. */
+  /** Records an authentic datagram. Another boot starts over, because its counters are unrelated to the earlier ones. */
   heard(node: NodeId, boot: number, counter: number, epoch: number, key: KeyObject): void {
     const known = this.#byNode.get(node);
     const sender = known?.boot === boot ? known : { boot, window: new ReplayWindow(), keys: new Map() };

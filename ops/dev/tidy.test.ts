@@ -21,7 +21,7 @@ import {
   nothingIsLeftOver,
   onlyTablesSkipFormatting,
 } from "./tidy/shape.js";
-import { testsNeedTheirPrograms } from "./tidy/programs.js";
+import { testsBringTheirData, testsNeedTheirPrograms } from "./tidy/programs.js";
 import { missingReferences } from "./tidy/references.js";
 import { parse, readSources, type Rule, type Source } from "./tidy/source.js";
 import { waitsArePatient } from "./tidy/waits.js";
@@ -180,6 +180,12 @@ const HOUSE_RULES: readonly Held[] = [
       ["ops/cli/src/names.int.test.ts", `spawn("sh", ["-c", "true"]);\nspawn(process.execPath);`],
       ["ops/scenarios/src/real/sandbox/command.ts", `spawnSync("nft", ["-f", "-"]);`],
     ],
+  },
+  {
+    sentence: "only comparisons with another program's recorded answers read files from beside the checkout",
+    rule: testsBringTheirData,
+    bad: [["ops/e2e/src/testing/trace.ts", `join(CHECKOUT, "../shared/data/trace.csv");`]],
+    good: [["ops/e2e/src/testing/consul-replay.ts", `join(CHECKOUT, "../shared/data/consul");`]],
   },
   {
     sentence: "a file has at most 400 lines, without its comments",

@@ -1,5 +1,5 @@
 /**
- * Which programs a test may run. `npm test` must pass with only Node and Debian's base system, so a test that uses another
+ * Which programs and data a test may need. `npm test` must pass with only Node and Debian's base system, so a test that uses another
  * program must be skipped without it. CI has all programs and would not notice.
  */
 import ts from "typescript";
@@ -21,6 +21,15 @@ export const testsNeedTheirPrograms: Rule = (source) => {
     return `skip the test where ${program.text} is missing: needs("${program.text}") from @patina/base/testing`;
   });
 };
+
+/** These compare Patina with another program's recorded answers, which are not ours to publish. */
+const WITH_RECORDINGS = ["ops/e2e/src/testing/consul-replay.ts", "packages/features/src/corrosion/exchanges.test.ts"];
+
+export const testsBringTheirData: Rule = (source) =>
+  findInTree(source, (node) => {
+    const isOutside = ts.isStringLiteral(node) && /\.\.\/shared\//.test(node.text);
+    return isOutside && !WITH_RECORDINGS.includes(source.path) ? "generate this input: a clone lacks it" : undefined;
+  });
 
 /** The programs named in calls of `needs` and `needsRealNetwork`. */
 export function programsNeededIn(text: string): string[] {

@@ -4,7 +4,7 @@ import { needs } from "@patina/base/testing";
 import { CEPH_PROGRAMS, startCephServer } from "@patina/checkpoint/testing";
 import { DEFAULT_APP, Fleet, Observer, outputOf, until } from "@patina/testkit";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { NEEDS_TRACE, traceOn } from "../testing/trace.js";
+import { traceOn } from "../testing/trace.js";
 
 const SETTLED_WITHIN_MS = 60_000;
 
@@ -26,8 +26,8 @@ async function expectAllResolved(fleet: Fleet): Promise<void> {
 
 describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
   test(
-    "a region with a production trace loses its disks and is restored, and no answer is wrong",
-    { ...NEEDS_TRACE, timeout: 400_000 },
+    "a region with a month's trace loses its disks and is restored, and no answer is wrong",
+    { timeout: 400_000 },
     async ({ annotate }) => {
       const ceph = await startCephServer();
       onTestFinished(ceph.stop);
@@ -38,7 +38,7 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
       const trace = traceOn(fleet);
       const machines = await fleet.machines.start(trace);
       await fleet.machines.stop(machines.filter((_, at) => trace[at]?.hasEnded));
-      expect(fleet.machines.running()).toHaveLength(8878 + 40);
+      expect(fleet.machines.running()).toHaveLength(8244 + 40);
       for (const region of ["iad", "fra"]) await fleet.untilEqual(region, SETTLED_WITHIN_MS);
       await patina("verify", "--all", "--within", "60");
       await expectAllResolved(fleet);

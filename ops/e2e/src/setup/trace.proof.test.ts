@@ -1,28 +1,29 @@
 /**
- * Replays a published production trace into a fleet of three regions, tens of thousands of times faster than recorded. All
+ * Replays a month's trace into a fleet of three regions, tens of thousands of times faster than its own time. All
  * agents end equal, every app resolves to exactly its regions, and the index has no more writes than class changes.
  */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "@patina/security/testing";
 import { runPatina } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { NEEDS_TRACE, TRACE } from "../testing/trace.js";
+import { traceAsCsv } from "../testing/trace.js";
 
-const options = { timeout: 400_000, ...NEEDS_TRACE };
-test("a replayed trace leaves the fleet consistent", options, async () => {
+test("a replayed trace leaves the fleet consistent", { timeout: 400_000 }, async () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-trace-"));
+  const trace = join(dir, "trace.csv");
+  writeFileSync(trace, traceAsCsv());
   const port = String(await freePorts(40));
   const { status, stderr } = await runPatina([
     "dev",
     "--once",
     "--dir",
-    dir,
+    join(dir, "fleet"),
     "--base-port",
     port,
     "--trace",
-    TRACE,
+    trace,
     "--speed",
     "80000",
   ]);

@@ -1,23 +1,17 @@
 /**
- * The purpose of the tiers in three scenarios: a production trace, a global tier that is gone for ten minutes, and a fleet with
+ * The purpose of the tiers in three scenarios: a month's trace, a global tier that is gone for ten minutes, and a fleet with
  * one region left.
  */
-import { existsSync } from "node:fs";
-import { fileURLToPath } from "node:url";
-import { sized, skipBecause } from "@patina/base/testing";
+import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { hash32, must } from "@patina/base";
 import type { Placement } from "@patina/placement";
 import { checkTiersQuiet, TierChecks } from "../checkers/check-tiers.js";
 import { GhostWatch } from "../checkers/ghost-watch.js";
 import type { TierPlan } from "../plan/tier-plan.js";
-import { readTrace, type TraceEvent } from "../testing/trace.js";
+import { type TraceEvent, traceEvents } from "../testing/trace.js";
 import { TIER_LOOK_EVERY_MS, TierWorld } from "../world/tier-world.js";
 import { runTierSeed } from "./run-tier-seed.js";
-
-const TRACE = fileURLToPath(new URL("../../../../../../shared/data/alibaba-dlrm-2025.csv", import.meta.url));
-const isHere = existsSync(TRACE);
-if (!isHere) process.stderr.write(`the trace on simulated tiers is skipped: there is no ${TRACE}\n`);
 
 const CALM: TierPlan = {
   regions: 6,
@@ -39,42 +33,38 @@ const QUIET_MS = 10_000;
 /** One in this many apps of the trace takes part. */
 const APPS_EVERY = sized(10, 1);
 
-test(
-  "after a month of a production trace on six regions, the index is correct at every quiet point",
-  { ...skipBecause(isHere ? undefined : "the trace is not beside the checkout"), timeout: 300_000 },
-  () => {
-    const events = readTrace(TRACE, CALM.regions).filter(({ app }) => hash32(app) % APPS_EVERY === 0);
-    const lastSeconds = events.at(-1)?.atSeconds ?? 1;
-    const world = new TierWorld(1, CALM, { isEmpty: true });
-    const [ghosts, checks] = [new GhostWatch(world), new TierChecks(world)];
-    world.start();
-    const runFor = (forMs: number): void => {
-      for (const endMs = world.nowMs + forMs; world.nowMs < endMs;) {
-        world.runUntil(Math.min(endMs, world.nowMs + TIER_LOOK_EVERY_MS));
-        ghosts.look();
-        checks.checkNow();
-      }
-    };
-    let [next, quiet] = [0, 0];
-    for (let point = 1; point <= QUIET_POINTS; point++) {
-      const untilSeconds = (lastSeconds * point) / QUIET_POINTS;
-      const fromMs = world.nowMs;
-      const startSeconds = (lastSeconds * (point - 1)) / QUIET_POINTS;
-      for (; next < events.length && (events[next]?.atSeconds ?? Infinity) <= untilSeconds; next++) {
-        const event = must(events[next], "an event");
-        const atMs = ((event.atSeconds - startSeconds) / lastSeconds) * TRACE_MS;
-        world.after(Math.max(0, fromMs + atMs - world.nowMs), "trace", () => apply(world, event));
-      }
-      runFor(TRACE_MS / QUIET_POINTS + QUIET_MS);
-      expect(checkTiersQuiet(world)).toEqual([]);
-      quiet++;
+test("after a month's trace on six regions, the index is correct at every quiet point", { timeout: 300_000 }, () => {
+  const events = traceEvents(CALM.regions).filter(({ app }) => hash32(app) % APPS_EVERY === 0);
+  const lastSeconds = events.at(-1)?.atSeconds ?? 1;
+  const world = new TierWorld(1, CALM, { isEmpty: true });
+  const [ghosts, checks] = [new GhostWatch(world), new TierChecks(world)];
+  world.start();
+  const runFor = (forMs: number): void => {
+    for (const endMs = world.nowMs + forMs; world.nowMs < endMs;) {
+      world.runUntil(Math.min(endMs, world.nowMs + TIER_LOOK_EVERY_MS));
+      ghosts.look();
+      checks.checkNow();
     }
-    expect(next).toBe(events.length);
-    expect(quiet).toBe(QUIET_POINTS);
-    expect(world.findings.problems).toEqual([]);
-    expect(ghosts.oldestMs).toBeLessThan(10_000);
-  },
-);
+  };
+  let [next, quiet] = [0, 0];
+  for (let point = 1; point <= QUIET_POINTS; point++) {
+    const untilSeconds = (lastSeconds * point) / QUIET_POINTS;
+    const fromMs = world.nowMs;
+    const startSeconds = (lastSeconds * (point - 1)) / QUIET_POINTS;
+    for (; next < events.length && (events[next]?.atSeconds ?? Infinity) <= untilSeconds; next++) {
+      const event = must(events[next], "an event");
+      const atMs = ((event.atSeconds - startSeconds) / lastSeconds) * TRACE_MS;
+      world.after(Math.max(0, fromMs + atMs - world.nowMs), "trace", () => apply(world, event));
+    }
+    runFor(TRACE_MS / QUIET_POINTS + QUIET_MS);
+    expect(checkTiersQuiet(world)).toEqual([]);
+    quiet++;
+  }
+  expect(next).toBe(events.length);
+  expect(quiet).toBe(QUIET_POINTS);
+  expect(world.findings.problems).toEqual([]);
+  expect(ghosts.oldestMs).toBeLessThan(10_000);
+});
 
 function apply(world: TierWorld, { region, machine, app, isUp }: TraceEvent): void {
   const site = world.region(region);

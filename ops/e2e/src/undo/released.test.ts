@@ -22,7 +22,7 @@ interface Released {
   readonly salvage: string;
 }
 
-const RELEASES = ["b09532c", "b5eda3d", "84c443d"];
+const RELEASES = ["b09532c", "b5eda3d", "84c443d", "83e042a2"];
 const ROWS = "SELECT id || ' ' || cpus FROM machines ORDER BY id";
 const CHECKPOINTED = ["m1 1", "m2 20", "m4 4"];
 

@@ -18,7 +18,7 @@ first_boot() {
   patina fleet add iad one --address 127.0.0.1
   chown patina /mnt/store
 
-  # The unit of the last release puts the data on the root disk.
+  # The unit of 0.1.0 puts the data on the root disk.
   patina join one.machine --no-start
   printf '[query]\ndeadline_ms = 300000\n' >/etc/patina/iad.local.toml
   chgrp -R patina /etc/patina && chmod -R g+rX /etc/patina

@@ -1,26 +1,26 @@
 /** Routers and workers of earlier releases resolve apps beside those of this checkout, in both directions, also after moves between them. */
 import { must } from "@patina/base";
 import { lastingOpenMoves, moveMachine } from "@patina/operator";
-import { buildRelease, DEFAULT_APP, type Host, hasRelease, Observer } from "@patina/testkit";
+import { buildRelease, DEFAULT_APP, type Host, hasRelease, LAST_RELEASE, Observer } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.js";
 
-test.skipIf(!hasRelease("b5eda3d"))(
-  "every interface that a host has is right, whichever release its routers and regions run",
-  async () => {
-    const release = buildRelease("b5eda3d");
+test.skipIf(!hasRelease("b5eda3d")).each([LAST_RELEASE, "b5eda3d"] as const)(
+  "every interface that a host has is right, whether its routers and regions run %s or today's release",
+  async (commit) => {
+    const release = buildRelease(commit);
     const fleet = await startQuietFleet({ global: 0, iad: 0, fra: 0 });
     onTestFinished(async () => fleet.stop());
     const router = await fleet.add("global", { release });
     const newWorker = await fleet.add("iad");
     const oldWorker = await fleet.add("fra", { release });
-    const old = new Set<Host>([router, oldWorker]);
+    const lacksInterfaces = new Set<Host>(commit === "b5eda3d" ? [router, oldWorker] : []);
 
     async function expectAllRight(): Promise<void> {
       await fleet.machines.spread(DEFAULT_APP, 4, fleet.workers);
       await untilConsistent(fleet);
       const observers = [
-        await Observer.start(fleet, { at: (host) => !old.has(host) }),
+        await Observer.start(fleet, { at: (host) => !lacksInterfaces.has(host) }),
         await Observer.start(fleet, { at: (host) => host === newWorker, interfaces: ["everywhere"] }),
         await Observer.start(fleet, {
           at: (host) => host === oldWorker,
@@ -52,17 +52,17 @@ test.skipIf(!hasRelease("b5eda3d"))(
     }
 
     await expectAllRight();
-    old.delete(router);
+    lacksInterfaces.delete(router);
     await router.upgrade();
     await expectAllRight();
   },
   600_000,
 );
 
-test.skipIf(!hasRelease("b5eda3d"))(
-  "a region that goes back to b5eda3d, host by host, keeps publishing to today's router",
-  async () => {
-    const release = buildRelease("b5eda3d");
+test.skipIf(!hasRelease("b5eda3d")).each([LAST_RELEASE, "b5eda3d"] as const)(
+  "a region that goes back to %s, host by host, keeps publishing to today's router",
+  async (commit) => {
+    const release = buildRelease(commit);
     const fleet = await startQuietFleet({ global: 1, iad: 2 }, {}, { release, madeBy: release });
     onTestFinished(async () => fleet.stop());
     for (const host of fleet.hosts()) await host.upgrade();
@@ -79,10 +79,11 @@ test.skipIf(!hasRelease("b5eda3d"))(
   600_000,
 );
 
-test.skipIf(!hasRelease("84c443d"))(
-  "a large app and its changes cross links with 84c443d at either end",
-  async () => {
-    const release = buildRelease("84c443d");
+// 84c443d sends a whole app for each change.
+test.skipIf(!hasRelease("84c443d")).each([LAST_RELEASE, "84c443d"] as const)(
+  "a large app and its changes cross links with %s at either end",
+  async (commit) => {
+    const release = buildRelease(commit);
     const fleet = await startQuietFleet({ global: 0, iad: 0, fra: 0 });
     onTestFinished(async () => fleet.stop());
     const router = await fleet.add("global", { release });

@@ -1,4 +1,4 @@
-/** Moves with a real S3 server, and with the files and agents of the last release. */
+/** Moves with a real S3 server, and with the files and agents of 84c443d, which knows no moves. */
 import { appendFileSync, copyFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { needs, skipBecause } from "@patina/base/testing";
@@ -11,7 +11,6 @@ import { expectRows, put } from "../testing/replicas.js";
 import { untilCheckpointed } from "../testing/restores.js";
 import { directoryOf, expectRestoredRows, failure, moveStore, storeAt, storeUrl, takeBase } from "../testing/stores.js";
 
-const LAST_RELEASE = "84c443d";
 const RESTORE = ["region", "restore", "--region", "iad", "--from", "latest", "--replace"];
 
 test(
@@ -85,10 +84,10 @@ test(
 );
 
 test(
-  "the last release's directory and encrypted store move after the upgrade, and that release then refuses the former store",
-  { ...skipBecause(hasRelease(LAST_RELEASE) ? undefined : "no git history"), timeout: 600_000 },
+  "the directory and encrypted store of 84c443d move after the upgrade, and that release then refuses the former store",
+  { ...skipBecause(hasRelease("84c443d") ? undefined : "no git history"), timeout: 600_000 },
   async () => {
-    const release = buildRelease(LAST_RELEASE);
+    const release = buildRelease("84c443d");
     const fleet = await startQuietFleet({ iad: 2 }, {}, { release, madeBy: release });
     onTestFinished(async () => fleet.stop());
     const [first, second] = [fleet.host("iad-1"), fleet.host("iad-2")];

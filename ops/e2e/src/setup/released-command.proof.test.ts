@@ -2,7 +2,17 @@
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { skipBecause } from "@patina/base/testing";
-import { buildRelease, type Fleet, hasRelease, outputOf, PATINA, patinaIn, runCommand, until } from "@patina/testkit";
+import {
+  buildRelease,
+  type Fleet,
+  hasRelease,
+  LAST_RELEASE,
+  outputOf,
+  PATINA,
+  patinaIn,
+  runCommand,
+  until,
+} from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
@@ -41,6 +51,16 @@ const SINCE_B5EDA3D = [
   "global rebuild --dry-run -o json",
 ];
 
+const OF_LAST_RELEASE = [
+  "status -o json",
+  "workers list --region iad -o json",
+  "token create --right read --region iad -o json",
+  "token list --region iad -o json",
+  "events --region iad -o json",
+  "salvage list --region iad -o json",
+  "checkpoint verify latest --region iad -o json",
+];
+
 function fieldsIn(value: unknown, path = ""): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => fieldsIn(item, `${path}[]`));
   if (typeof value !== "object" || value === null) return [];
@@ -71,6 +91,7 @@ describe("scripts keep working", skipBecause(hasRelease("b09532c") ? undefined :
   test.each([
     ["b09532c", WITHOUT_AGENTS],
     ["b5eda3d", [...WITHOUT_AGENTS, ...SINCE_B5EDA3D]],
+    [LAST_RELEASE, [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...OF_LAST_RELEASE]],
   ] as const)("of %s", { timeout: 900_000 }, async (release, lines) => {
     const [released, present] = [runnerOf(patinaIn(buildRelease(release))), runnerOf(PATINA)];
     for (const line of lines) {

@@ -15,6 +15,7 @@ import { RealNetwork } from "../network/real-network.js";
 import { untilEqual, untilJoined, untilNamed } from "../processes/agreement.js";
 import { type CommandResult, type Environment, outputOf, QUICK_START, runCommand } from "../processes/commands.js";
 import { CHECKOUT, patinaIn } from "../processes/programs.js";
+import { isEarlyRelease } from "../processes/releases.js";
 import { succeeds, until } from "../until.js";
 import { type Duration, GLOBAL, Host, msOf } from "./host.js";
 import { actAsOperator, forgetAgent } from "./identity.js";
@@ -254,9 +255,9 @@ export class Fleet {
   /** Sets a new host up, and does not start its agent. Every second host of a cluster has a host name. */
   async install(cluster: string, options: HostOptions = {}): Promise<Host> {
     const host = this.#newHost(cluster, options.release);
-    // Earlier releases refuse keys that they do not know, and their workers have no DNS.
+    // Version 0.1.0 refuses keys that it does not know, and its workers have no DNS.
     const unknown = { "api.signed_operators": undefined, ...(cluster === GLOBAL ? {} : { dns: undefined }) };
-    const known = options.release === undefined ? {} : unknown;
+    const known = options.release !== undefined && isEarlyRelease(options.release) ? unknown : {};
     await this.#provisioning.join(host, { ...known, ...this.#options.settings?.(host), ...options.settings });
     return host;
   }

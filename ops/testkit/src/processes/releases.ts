@@ -1,7 +1,7 @@
 /** Builds an earlier release from this repository's history, once, so that real agents of it can run beside today's. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { CHECKOUT } from "./programs.js";
 
 export type Release = "b09532c" | "b5eda3d" | "84c443d" | "83e042a2";
@@ -9,7 +9,7 @@ export type Release = "b09532c" | "b5eda3d" | "84c443d" | "83e042a2";
 /** Version 0.3.0. Upgrades, mixed fleets and benchmarks compare this checkout with it. */
 export const LAST_RELEASE: Release = "83e042a2";
 
-/** These build only with all tools, and keep the compiled SQLite in its package. */
+/** Version 0.1.0. These build only with all tools, and keep the compiled SQLite in its package. */
 const EARLY: readonly Release[] = ["b09532c", "b5eda3d"];
 const SQLITE = "node_modules/better-sqlite3/build/Release/better_sqlite3.node";
 const COMPILED = `native/${process.platform}-${process.arch}-${process.versions.modules}/better_sqlite3-12.11.1.node`;
@@ -17,6 +17,11 @@ const COMPILED = `native/${process.platform}-${process.arch}-${process.versions.
 /** False in a copy of the source without its history. */
 export function hasRelease(commit: Release): boolean {
   return spawnSync("git", ["-C", CHECKOUT, "cat-file", "-e", commit]).status === 0;
+}
+
+/** Whether a directory of `buildRelease` has version 0.1.0. */
+export function isEarlyRelease(dir: string): boolean {
+  return EARLY.some((commit) => commit === basename(dir));
 }
 
 /** The short hash of a branch, a tag or a hash. A build is kept under it, since a branch moves on. Throws if git knows none. */

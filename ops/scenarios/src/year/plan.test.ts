@@ -1,4 +1,5 @@
 /** What the seeds of a year draw. */
+import { LAST_RELEASE } from "@patina/testkit";
 import { expect, test } from "vitest";
 import { chosen } from "../runner/plan.js";
 import { ACCIDENTS, DAYS, LASTING, OPERATIONS, planYear } from "./plan.js";
@@ -20,11 +21,11 @@ test("the first twenty seeds have every operation and every accident five times 
   expect(episodes.filter(({ accidents }) => accidents.length > 1).length).toBeGreaterThan(20);
 });
 
-test("any three seeds in a row let days pass during each lasting accident, and begin on each release", () => {
+test("any three seeds in a row let days pass during each lasting accident, and begin on today's release and on the last", () => {
   for (let first = 0; first + 3 <= YEARS.length; first++) {
     const years = YEARS.slice(first, first + 3);
     expect(new Set(years.flat().flatMap(({ lasting }) => lasting?.kind ?? []))).toEqual(new Set(LASTING));
-    expect(new Set(years.map(([episode]) => episode?.from))).toEqual(new Set([undefined, "84c443d", "b5eda3d"]));
+    expect(new Set(years.map(([episode]) => episode?.from))).toEqual(new Set([undefined, LAST_RELEASE]));
   }
 });
 

@@ -1,6 +1,6 @@
 /** Draws a year from its seed, before it starts: what operators do, which accidents meet them, and how many days lie between. */
 import { must, Rng } from "@patina/base";
-import type { Release } from "@patina/testkit";
+import { LAST_RELEASE, type Release } from "@patina/testkit";
 import type { Planned } from "../runner/plan.js";
 
 export const OPERATIONS = [
@@ -22,7 +22,7 @@ export const OPERATIONS = [
 
 /** An episode has at most one of these. Two would leave a region without a majority, of which the guarantees say little. */
 const OF_NETWORK = ["cut-host", "cut-region", "drop-all", "drop-mtu", "drop-tcp", "drop-udp"] as const;
-/** Earlier releases promise to outlast these. */
+/** An upgrade meets only these. */
 const PLAIN = [
   "crash",
   "freeze",
@@ -71,12 +71,12 @@ export interface Episode {
   readonly seed: number;
 }
 
-/** The yearly certificates of an earlier release are renewed in their last two weeks. Until `green`, `status` has no reason to mention them. */
+/** Drawn operations end before `green`. Until then, `status` has no reason to mention a credential that lasts a year. */
 export const DAYS = { green: 345, renewal: 358, all: 360 } as const;
 const DRAWN_OPERATIONS = 6;
 const ACCIDENT_COUNTS = [0, 1, 1, 2, 2];
 /** Years take these in turn, too. */
-const BEGINNINGS = [undefined, "84c443d", "b5eda3d"] as const;
+const BEGINNINGS = [undefined, LAST_RELEASE];
 const LASTING_PER_YEAR = 4;
 /** A third of this outlasts the three days after which a removed worker's rows are deleted. */
 const DAYS_BETWEEN_MIN = 12;

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { EXIT } from "@patina/base";
 import { monotonicMs } from "@patina/system";
-import { type CommandResult, expectThat, type Fleet, type Host, type Release, seconds, until } from "@patina/testkit";
+import { type CommandResult, expectThat, type Fleet, type Host, seconds, until } from "@patina/testkit";
 import type { Credentials } from "./checks/credentials.js";
 import type { Ledger } from "./checks/ledger.js";
 import type { Proxy } from "./checks/proxy.js";
@@ -30,8 +30,6 @@ export interface World {
   readonly verdicts: Verdicts;
   readonly ledger: Ledger;
   readonly credentials: Credentials;
-  /** The release that the fleet has begun on, if that is not today's. */
-  readonly earlier: Release | undefined;
   readonly say: (line: string) => void;
 }
 

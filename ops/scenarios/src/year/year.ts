@@ -100,7 +100,7 @@ async function startFleet({ installed, release }: YearOrder, under: string, say:
   return fleet;
 }
 
-function worldOf({ seed, episodes }: YearOrder, parts: Pick<World, "fleet" | "verdicts" | "say">, ends: Ends): World {
+function worldOf({ seed }: YearOrder, parts: Pick<World, "fleet" | "verdicts" | "say">, ends: Ends): World {
   const { fleet, verdicts, say } = parts;
   const services = new Services(fleet);
   const proxy = isInstalled("haproxy") ? new Proxy(fleet, verdicts, SERVED_PORT) : undefined;
@@ -111,7 +111,7 @@ function worldOf({ seed, episodes }: YearOrder, parts: Pick<World, "fleet" | "ve
     async () => Promise.all([proxy?.stop(), ledger.pause(), credentials.stop()]),
   );
   const store = fleet.checkpoints.startsWith("s3:") ? fleet.store : undefined;
-  return { ...parts, store, services, proxy, ledger, credentials, earlier: episodes[0]?.from };
+  return { ...parts, store, services, proxy, ledger, credentials };
 }
 
 class Year {
@@ -134,7 +134,7 @@ class Year {
     await fleet.machines.spread(DEFAULT_APP, MACHINES.small, workersOf(fleet));
     for (const region of REGIONS) await editSchema(world, region, (sql) => `${sql}\n${LEDGER_TABLE}\n${NOTES_TABLE}\n`);
     ledger.resume();
-    await (world.earlier === undefined ? this.#startServing() : this.#observers.start("earlier"));
+    await (episodes[0]?.kind === "upgrade" ? this.#observers.start("small") : this.#startServing());
     say("the fleet serves");
     await this.#audit();
     for (const episode of episodes) {
@@ -154,7 +154,7 @@ class Year {
     say(counts.join(", "));
   }
 
-  /** What only today's release promises to bear: registrars, the proxy, the large app, automatic removal and all observers. */
+  /** What follows an upgrade: registrars, the proxy, the large app, automatic removal and all observers. */
   async #startServing(): Promise<void> {
     const { fleet, services, proxy } = this.#world;
     await this.#observers.stop();
@@ -163,7 +163,7 @@ class Year {
       ...REGIONS.map(async (it) => patina(this.#world, "workers", "auto-remove", REMOVED_AFTER, "--region", it)),
       fleet.machines.spread(LARGE_APP, MACHINES.large, workersOf(fleet)),
     ]);
-    await this.#observers.start("today");
+    await this.#observers.start("all");
     await proxy?.reload();
     await patina(this.#world, "checkpoint", "create"); // The tables and the observer's tokens must outlast an early loss.
   }

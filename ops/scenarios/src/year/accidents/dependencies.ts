@@ -9,8 +9,6 @@ export function routersDown({ fleet, claimed, blank }: Scene): Happening | undef
   const routers = fleet.hosts(GLOBAL);
   if (routers.some((host) => claimed.has(host))) return undefined;
   for (const host of routers) claimed.add(host);
-  // A router of an earlier release answers Consul's clients before it has heard of all regions.
-  for (const host of routers) if (!host.command.some((word) => word.startsWith(fleet.installed))) blank.add(host);
   const isRecent = fromNowOn();
   return {
     to: "all routers",

@@ -22,26 +22,17 @@ const IDS_NAMED_MAX = 4;
 interface Watch extends Partial<ObserverOptions> {
   /** The check that a wrong list fails. */
   readonly check: Check;
-  readonly judgesAges: boolean;
 }
 
-/** `b5eda3d` has only these interfaces at every host, and no earlier release promises true ages. */
-const OF_EARLIER: readonly Watch[] = [
-  {
-    check: "endpoints",
-    judgesAges: false,
-    apps: [DEFAULT_APP, SERVED_APP],
-    interfaces: ["placement", "everywhere", "consul"],
-  },
-];
+const SMALL_APPS: Watch = { check: "endpoints", apps: [DEFAULT_APP, SERVED_APP] };
 
-function watchesOfToday(fleet: Fleet): Watch[] {
+function allWatches(fleet: Fleet): Watch[] {
   const bystander = fleet.host(`${BYSTANDERS_REGION}-1`);
   return [
-    { check: "endpoints", judgesAges: true, apps: [DEFAULT_APP, SERVED_APP] },
+    SMALL_APPS,
     // A placement has only a part of a large app, and the DNS would need thousands of questions.
-    { check: "endpoints", judgesAges: true, apps: [LARGE_APP], interfaces: ["endpoints"] },
-    { check: "bystanders", judgesAges: true, apps: [], bystander, interfaces: ["endpoints", "watch", "dns"] },
+    { check: "endpoints", apps: [LARGE_APP], interfaces: ["endpoints"] },
+    { check: "bystanders", apps: [], bystander, interfaces: ["endpoints", "watch", "dns"] },
   ];
 }
 
@@ -59,10 +50,10 @@ export class Observers {
     this.#verdicts = verdicts;
   }
 
-  /** Replaces the running observers by those for a fleet of this release. */
-  async start(release: "earlier" | "today"): Promise<void> {
+  /** Replaces the running observers by these. An upgrade restarts the bystander's only worker, so it has just the small apps. */
+  async start(apps: "small" | "all"): Promise<void> {
     await this.stop();
-    const starting = (release === "today" ? watchesOfToday(this.#fleet) : OF_EARLIER).map(async (watch) => {
+    const starting = (apps === "all" ? allWatches(this.#fleet) : [SMALL_APPS]).map(async (watch) => {
       let hasBegun = false;
       const observer = await Observer.start(this.#fleet, {
         lagMs: DELAYS_MS.change,
@@ -85,7 +76,7 @@ export class Observers {
     this.#running = [];
   }
 
-  #judge({ check, judgesAges }: Watch, subject: Subject, verdict: Verdict, askedMs: number): void {
+  #judge({ check }: Watch, subject: Subject, verdict: Verdict, askedMs: number): void {
     const { lateMs = 0 } = verdict;
     const stalledMs = this.#stalls.msBetween(askedMs - lateMs, askedMs);
     if (stalledMs > 0 && lateMs - stalledMs <= DELAYS_MS.change) return;
@@ -94,7 +85,7 @@ export class Observers {
     const drained = new Set(allowances.flatMap((it) => it.drained?.map(({ id }) => id) ?? []));
     const wrongIds = { dead: verdict.dead, missing: verdict.missing.filter((id) => !drained.has(id)) };
     const reasons = (verdict.gaps ?? []).map(({ region, reason }) => ` (${region}: ${reason})`).join("");
-    const olderThanAge = new Set(judgesAges ? verdict.olderThanAge : []);
+    const olderThanAge = new Set(verdict.olderThanAge);
     const alarming = this.#alarming(subject, [...wrongIds.dead, ...wrongIds.missing], allowances);
     this.#verdicts.note(question, alarming.length > 0, askedMs, alarming.slice(0, IDS_NAMED_MAX));
     for (const kind of ["dead", "missing"] as const) {

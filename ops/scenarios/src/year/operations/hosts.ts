@@ -1,7 +1,7 @@
 /** Operations on hosts: they are drained, replaced and upgraded. */
 import { join } from "node:path";
 import { must, type Rng } from "@patina/base";
-import { DEFAULT_APP, DNS_DOMAIN, type Host, type Machine, until } from "@patina/testkit";
+import { DEFAULT_APP, type Host, type Machine, until } from "@patina/testkit";
 import { whileAway } from "../accidents/happening.js";
 import { DELAYS_MS, WITHIN_MS } from "../delays.js";
 import {
@@ -74,27 +74,18 @@ export async function replaceRouters(scene: Scene): Promise<void> {
   }
 }
 
-/** All hosts run an earlier release, and go to today's release one after the other, in any order. */
+/** All hosts run the last release, and go to today's release one after the other, in any order. */
 export async function upgrade(scene: Scene, rng: Rng): Promise<void> {
   const { fleet, claimed, verdicts } = scene;
-  const hosts = rng.shuffle(fleet.hosts());
-  const earlier = new Set(scene.earlier === "b5eda3d" ? hosts : []);
-  // `b5eda3d` keeps no machines of other regions. A placement through it lacks them when a router or a region is silent, and says so.
-  const isThroughEarlier = (at: Host): boolean => [at, ...fleet.hosts(GLOBAL)].some((host) => earlier.has(host));
-  const endGaps = verdicts.allow({
-    endpoints: ({ at, kind, isAdmitted }) => kind === "missing" && isAdmitted && isThroughEarlier(at),
-  });
-  for (const host of hosts) {
+  for (const host of rng.shuffle(fleet.hosts())) {
     if (claimed.has(host)) await scene.calm();
     claimed.add(host);
     const end = verdicts.allow(whileAway(host));
     scene.say(`${host.name} restarts as today's release`);
-    await startBlank(scene, [host], async () => host.upgrade({ "dns.address": host.dns, "dns.domain": DNS_DOMAIN }));
+    await startBlank(scene, [host], async () => host.upgrade());
     end(DELAYS_MS.change);
-    earlier.delete(host);
     claimed.delete(host);
   }
-  endGaps(0);
   fleet.upgradeCommand();
 }
 

@@ -20,7 +20,7 @@ export interface SurplusFacts {
 export type Surplus = "awaited" | "growing" | "lost";
 
 /** A running side takes a checkpoint every five minutes even without changes. It has stopped once it has missed two. */
-export const STOPPED_AFTER_MS = 11 * 60_000;
+const STOPPED_AFTER_MS = 11 * 60_000;
 
 export function judgeSurplus({ takenAtMs, lookedAtMs, takerEndedAtMs }: SurplusFacts): Surplus {
   if (lookedAtMs - takenAtMs > STOPPED_AFTER_MS) return "lost";

@@ -1,9 +1,11 @@
-/** Scripts for the releases b09532c and b5eda3d keep working. The list has each of their commands, with its arguments and flags. */
+/** Scripts for earlier releases keep working. The lists have each command of 0.1.0 and of 0.3.0, with its arguments and flags. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { parsed, wordsIn } from "./testing/idle-program.js";
 
-const RELEASED = readFileSync(new URL("../src/testing/released-commands.txt", import.meta.url), "utf8");
+const RELEASED = ["released-commands.txt", "released-commands-0.3.0.txt"]
+  .map((name) => readFileSync(new URL(`../src/testing/${name}`, import.meta.url), "utf8"))
+  .join("");
 
 // A line is `COMMAND | REQUIRED WORDS | OPTIONAL FLAG | OPTIONAL FLAG …`.
 test.each(RELEASED.trimEnd().split("\n"))("%s", async (line) => {
@@ -11,6 +13,8 @@ test.each(RELEASED.trimEnd().split("\n"))("%s", async (line) => {
   for (const flag of ["", ...optional]) {
     const { path, args } = await parsed(wordsIn(`${command} ${required} ${flag}`));
     // The former subcommands of `switch` are its first argument.
-    expect(path === "patina switch" ? `${path} ${String(args[0])}` : path, flag).toBe(`patina ${command}`);
+    expect(path === "patina switch" && command !== "switch" ? `${path} ${String(args[0])}` : path, flag).toBe(
+      `patina ${command}`,
+    );
   }
 });

@@ -1,5 +1,5 @@
 /** A reader that never finishes: the write-ahead log stays bounded, and writes resume once the reader is gone. */
-import { mkdtempSync, rmSync, statSync, symlinkSync } from "node:fs";
+import { closeSync, mkdtempSync, openSync, readSync, rmSync, statSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -86,13 +86,19 @@ test(
       return () => (isHeld = false);
     };
     const maintenance = new Built(own, { walLongBytes: 8 << 20, holdWrites });
+    // The log's header gets new salts each time that it starts over. Its size would depend on how long each round has taken.
+    const [log, salts, seen] = [openSync(`${own}-wal`, "r"), Buffer.alloc(8), new Set<string>()];
     try {
       while (holds < 4 || isHeld) {
-        if (!isHeld) expect(put(store, ++written)).toBe("ok");
+        if (!isHeld) {
+          expect(put(store, ++written)).toBe("ok");
+          seen.add(salts.toString("hex", 0, readSync(log, salts, 0, 8, 16)));
+        }
         await new Promise((resolve) => setImmediate(resolve));
       }
-      expect(statSync(`${own}-wal`).size).toBeLessThan((written * WRITE_BYTES) / 2);
+      expect(seen.size).toBeGreaterThanOrEqual(4);
     } finally {
+      closeSync(log);
       await maintenance.close();
       store.close();
     }

@@ -87,7 +87,8 @@ function clockIn(text: string): { readonly ms: number; readonly zoneMs: number |
   const ms = ((hours * 60 + Number(minute)) * 60 + Number(second)) * 1000 + Number(fraction.padEnd(3, "0").slice(0, 3));
   const isReal =
     ms <= DAY_MS && Number(minute) < 60 && Number(second) < 60 && (half === undefined || Number(hour) <= 12);
-  if (!isReal || Number(zoneHours ?? 0) > 23) return undefined;
+  // No zone is more than 14 hours from UTC, so `19:33-19:40` is a span and no time.
+  if (!isReal || Number(zoneHours ?? 0) > 14) return undefined;
   if (sign === undefined) return { ms, zoneMs: utc === undefined ? undefined : 0 };
   return { ms, zoneMs: (sign === "-" ? -1 : 1) * (Number(zoneHours) * 60 + Number(zoneMinutes)) * 60_000 };
 }

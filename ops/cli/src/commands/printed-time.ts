@@ -4,8 +4,22 @@
  */
 import { AppError, TIME_FORMS } from "@patina/base";
 
-const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
-const WEEKDAYS = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
+/** A name may be cut short after three letters. The further ones are Dutch, German or French, and begin like the English. */
+const MONTHS = [
+  "january januari janvier",
+  "february februari",
+  "march mars",
+  "april",
+  "may",
+  "june juni",
+  "july juli",
+  "augustus",
+  "september septembre",
+  "october octobre",
+  "november novembre",
+  "december",
+];
+const WEEKDAYS = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 
 /** By their hours ahead of UTC, the names that the time zone database has for one offset. Mail's standard gives CDT and PST to America. */
 const ZONES: readonly (readonly [hours: number, names: string])[] = [
@@ -51,6 +65,9 @@ const OFFSET = /(?:\b(?:utc|gmt|ut) *)?([+-])(\d\d?)(?::?([0-5]\d))?(?![\d:])/g;
 /** JavaScript spells the zone out after its offset. */
 const SPELLED_ZONE = /(?<=gmt[+-]\d{4}) \([^\d()]+\)$/;
 
+/** `systemctl status` repeats a time as an age: `…; 1h 5min ago`. */
+const SYSTEMD_AGE = /; (?:\d+ ?[a-z]+ )+ago$/;
+
 interface Parts {
   year?: string;
   month?: number;
@@ -71,6 +88,7 @@ export function rewritePrintedTime(typed: string, homeZone: string): string | un
     .replaceAll(/\s+/g, " ")
     .trim()
     .replace(SPELLED_ZONE, "")
+    .replace(SYSTEMD_AGE, "")
     .replace(NUMERIC_DAY, (_, year: string, __, month: string, day: string) => {
       Object.assign(parts, { year, month: Number(month), day });
       return " ";
@@ -104,9 +122,9 @@ function place(word: string, parts: Parts, homeZone: string): boolean {
   if (word === "today" || word === "yesterday") return set("relativeDay", word);
   if (/^\d{4}$/.test(word)) return set("year", word);
   if (/^\d\d?$/.test(word)) return set("day", word);
-  const name = /^[a-z]+$/.test(word) ? word.slice(0, 3) : "";
-  if (MONTHS.includes(name)) return set("month", MONTHS.indexOf(name) + 1);
-  return WEEKDAYS.includes(name) && set("weekday", WEEKDAYS.indexOf(name));
+  const isNamed = (names: string): boolean => word.length >= 3 && names.split(" ").some((it) => it.startsWith(word));
+  if (MONTHS.some(isNamed)) return set("month", MONTHS.findIndex(isNamed) + 1);
+  return WEEKDAYS.some(isNamed) && set("weekday", WEEKDAYS.findIndex(isNamed));
 }
 
 /** Empty for a time without a day. Undefined for a part of one. */

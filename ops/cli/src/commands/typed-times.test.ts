@@ -52,7 +52,9 @@ test.each([
   "December 29 30, 2026",
   "before December 29, 2026",
   "Mon 2026-12-29 14:44:13 UTC",
-  "Tue 2026-12-29 14:44:13 UTC; 5min ago",
+  "Tue 2026-12-29 14:44:13 UTC; 5min later",
+  "2026-12-29 19:33-19:40",
+  "29 junk 2026 19:33",
 ])("%s is refused", (text) => {
   expect(() => timeArgument(text)).toThrow("It is a time such as");
 });
@@ -62,6 +64,10 @@ test.each([
   ["31 Nov 2026 12:00 UTC", "there is no day 2026-11-31"],
 ])("%s is not taken for a checkpoint's id", (text, cause) => {
   expect(() => checkpointArgument(text)).toThrow(cause);
+});
+
+test("the age that `systemctl status` adds to a time changes nothing", () => {
+  expect(rewritePrintedTime("Tue 2026-12-29 15:44:13 CET; 1h 5min ago", "UTC")).toBe("2026-12-29 15:44:13 +01:00");
 });
 
 test("PST is refused where `date` prints it for another zone", () => {

@@ -44,7 +44,7 @@ export { dismissFile, type HeldFile, heldFiles, type Source } from "./salvage/so
 export { exportCheckpoint } from "./undo/export.js";
 export { undoRegion } from "./undo/undo.js";
 export { AgentStore } from "./store/agent-store.js";
-export { openSource, openStore } from "./store/open-store.js";
+export { openSource, openStore, type Patience } from "./store/open-store.js";
 export { keyUsers } from "./store/key-users.js";
 export { surveyFleet } from "./store/survey.js";
 export { fillNewStore, switchAgents } from "./store/move-store.js";

@@ -217,11 +217,13 @@ export class CheckpointService {
       },
       beforeTaking: async () => this.lostWrites.untilLooked(),
       heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
-      onVanished: (checkpoint) =>
+      onVanished: (checkpoint) => {
+        this.lostWrites.lookAnew();
         log.error(
           { checkpoint },
           "a checkpoint is missing from the object store or damaged, so a new full one is taken. Look for others that are lost: ops/runbooks/lost-bucket.md",
-        ),
+        );
+      },
     });
   }
 

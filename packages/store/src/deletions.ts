@@ -17,6 +17,8 @@ export const FROM_CHECKPOINT = "from-checkpoint";
 
 export class Deletions {
   readonly collector: TombstoneCollector;
+  /** While this is set, tombstones go only when there are too many, and not for their age. */
+  keepsOld = false;
   readonly #context: StoreContext;
   readonly #read: PreparedStatement;
   #isFromCheckpoint: boolean;
@@ -37,7 +39,7 @@ export class Deletions {
    */
   noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled = heads): void {
     const { origins, quarantine } = this.#context;
-    const [first, last] = [quarantine.capAtOldest(before), quarantine.capAtOldest(beforeIfMany)];
+    const [first, last] = [quarantine.capAtOldest(this.keepsOld ? 0n : before), quarantine.capAtOldest(beforeIfMany)];
     const unheld = new Set(this.#context.engine.log.unheld().map(({ table, key }) => rowId(table, key)));
     this.collector.begin(origins.byIndex(heads), first, last, { heads: settled, unheld });
   }

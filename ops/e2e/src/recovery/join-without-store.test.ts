@@ -21,20 +21,22 @@ async function start(release?: string): Promise<{ fleet: Fleet; first: Host }> {
 const rollBack = async (fleet: Fleet): Promise<string> =>
   outputOf(fleet.patina("region", "rollback", "--region", "iad", "--to", "latest", "--reason", "test"));
 
-async function expectJoinsInSecondGeneration(release?: string): Promise<void> {
+async function expectJoinsInSecondGeneration(store: "fails" | "hangs", release?: string): Promise<void> {
   const { fleet } = await start(release);
   await rollBack(fleet);
-  const newcomer = await fleet.add("iad", { settings: await withStoreDown() });
+  const newcomer = await fleet.add("iad", { settings: await withStoreDown(store) });
   expect(newcomer.log()).toContain("starts empty in generation 2");
   await expectRows(fleet, "iad");
 }
 
-test("a new host joins a region that was rolled back", LONG, async () => expectJoinsInSecondGeneration());
+test("a new host joins a region that was rolled back, while the store hangs", LONG, async () =>
+  expectJoinsInSecondGeneration("hangs"),
+);
 
 test(
   "a new host learns the generation from an agent of the last release",
   { ...LONG, ...skipBecause(hasRelease(LAST_RELEASE) ? undefined : "no git history") },
-  async () => expectJoinsInSecondGeneration(buildRelease(LAST_RELEASE)),
+  async () => expectJoinsInSecondGeneration("fails", buildRelease(LAST_RELEASE)),
 );
 
 test("a new host waits for a seed, and leaves the ended generation of one that missed a rollback", LONG, async () => {

@@ -65,7 +65,7 @@ async function expectRemedy(fleet: Fleet, host: Host, token: string): Promise<vo
   expect([await generationAt(host), await idsAt(host)]).toEqual([2, ["added", "kept", "later"]]);
   expect(await accepts(host, token)).toBe(false);
   await until("status passes", async () => (await fleet.patina("status")).status === 0, WITHIN_MS);
-  for (const command of ["status", "salvage list"]) await page.next(command, iad);
+  for (const command of ["status", "salvage list", "token list"]) await page.next(command, iad);
   expect(page.left).toEqual([]);
 }
 

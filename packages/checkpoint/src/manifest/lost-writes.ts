@@ -13,21 +13,22 @@ import { jsonOf, textAt } from "./spare.js";
 /** The newest notes that are read. */
 const READ_MAX = 10;
 
-/** Version 0.3.0 notes only damaged checkpoints, and names no cause. */
+/** Version 0.3.0 notes only damaged checkpoints, and names neither the cause nor the node that took one. */
 const noteSchema = z.object({
   id: z.string(),
   holdings: holdingsSchema,
   cause: z.enum(["damaged", "ahead"]).catch("damaged"),
+  by: z.string().optional(),
 });
 
 export type LostWrites = z.infer<typeof noteSchema>;
 
 export async function noteLostWrites(
   objects: ObjectStore,
-  { cluster, generation, id, holdings }: Manifest,
+  { cluster, generation, id, holdings, by }: Manifest,
   cause: LostWrites["cause"],
 ): Promise<void> {
-  const note = canonicalBytes({ fmt: 1, id, holdings, cause });
+  const note = canonicalBytes({ fmt: 1, id, holdings, cause, by: by.node });
   await objects.putIfAbsent(`${lostPrefix(cluster, generation)}${id}.json`, note);
 }
 

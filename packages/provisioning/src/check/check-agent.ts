@@ -70,19 +70,21 @@ export async function checkAgent(
     const release = actAs(credentials);
     const isKnown = members !== undefined && (members.gossip.tls === undefined || credentials !== undefined);
     const seeds = purpose === "join" && members !== undefined ? otherSeeds(members.gossip) : [];
+    const hasMembers = (await Promise.all(seeds.map(whyUnreachable))).includes(undefined);
+    const claimant = isKnown ? claimantOf(credentials) : undefined;
     await add("checkpoint store", async () =>
-      checkStore({ ...store, ...data }, members, isKnown ? claimantOf(credentials) : undefined).catch(
-        async (thrown: unknown) => noteOutage(thrown, seeds),
-      ),
+      hasMembers
+        ? checkStore({ ...store, ...data }, members, claimant, "none").catch(noteOutage)
+        : checkStore({ ...store, ...data }, members, claimant, "long"),
     );
     release();
   }
   return findings;
 }
 
-/** Rethrows any other error, and an outage that would keep the agent waiting. */
-async function noteOutage(thrown: unknown, seeds: readonly string[]): Promise<Finding[]> {
-  if (!isOutage(thrown) || !(await Promise.all(seeds.map(whyUnreachable))).includes(undefined)) throw thrown;
+/** Rethrows any other error. */
+function noteOutage(thrown: unknown): Finding[] {
+  if (!isOutage(thrown)) throw thrown;
   const effect = "The agent copies from the members, and `patina status` fails until it can read the store";
   return [note("checkpoint store", `${messageOf(thrown)}. ${effect}`)];
 }

@@ -14,7 +14,7 @@ import {
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
-import { openStore, storeLocationOf } from "@patina/recovery";
+import { openStore, type Patience, storeLocationOf } from "@patina/recovery";
 import { addressesOfName, isLoopback, parseAddress, whyUnreachable } from "@patina/system";
 import { type Finding, note, problem } from "./finding.js";
 
@@ -75,11 +75,12 @@ export async function checkStore(
   { checkpoint, cluster, node_dir = "" }: Pick<DaemonConfig, "checkpoint" | "cluster"> & { readonly node_dir?: string },
   members: Members | undefined,
   claimant: Claimant | undefined,
+  patience: Patience,
 ): Promise<readonly Finding[]> {
   if (checkpoint === undefined) return [note("checkpoint store", "there is none, so a lost region cannot be restored")];
   const { retention } = checkpoint;
   const { store, keyFile } = await storeLocationOf({ node_dir, checkpoint, gossip: members?.gossip });
-  const objects = await openStore({ store, keyFile });
+  const objects = await openStore({ store, keyFile }, { patience });
   if (store.startsWith("file:") && !existsSync(fileURLToPath(store))) {
     const hint = "Create it on a volume that all agents of the cluster share.";
     return [problem("checkpoint store", `checkpoint.store: ${store} does not exist`, hint)];

@@ -1,7 +1,7 @@
 /** When a member reports that the store has writes which it lacks, and that a restore then brings them back. */
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "@patina/base";
+import { headsOf, hlcFromMs, must } from "@patina/base";
 import { type Manifest, prune, readLostWrites } from "@patina/checkpoint";
 import { hostId } from "@patina/security";
 import { TOKENS } from "@patina/store";
@@ -23,6 +23,7 @@ const fault = (): string | undefined => region.member.lostWrites.fault;
 const noted = async (): Promise<string[]> => (await readLostWrites(region.bucket, CLUSTER, 1)).map(({ id }) => id);
 
 async function rowsAfterRestore(): Promise<string[]> {
+  expect(fault()).toContain(REMEDY);
   await region.member.take("base");
   await region.restore("latest");
   await (await region.start()).tick(5 * MINUTE);
@@ -77,6 +78,46 @@ describe("a region's only host with a disk from a snapshot", () => {
     expect([fault(), await noted()]).toEqual([undefined, []]);
   });
 
+  test("reports a lost deletion, although an earlier checkpoint has the same rows as the last", async () => {
+    region.member.write("brief");
+    const putBack = await snapshot();
+    region.member.commit({ table: "t", values: { id: "brief" }, deleted: true });
+    await region.member.tick(10 * MINUTE);
+    await (await putBack()).maintain(1000);
+    expect(await rowsAfterRestore()).toEqual(["a"]);
+  });
+
+  test("keeps its deletions until the restore, which would otherwise bring a row back that the lost state has updated", async () => {
+    const putBack = await snapshot();
+    region.member.write("a", 10);
+    await region.member.take("d0");
+    const member = await putBack();
+    await member.maintain(1000);
+    member.commit({ table: "t", values: { id: "a" }, deleted: true });
+    const later = hlcFromMs((region.nowMs += DAY));
+    member.store.deletions.noteStable(headsOf(member.store.holdings()), later, later);
+    member.store.maintain(1000);
+    expect(await rowsAfterRestore()).toEqual([]);
+  });
+
+  test("finds the loss if the store was an empty mount point at its start", async () => {
+    const putBack = await snapshot();
+    region.member.write("lost");
+    await region.member.take("d0");
+    const { bucket } = region;
+    const objects = await Promise.all(
+      (await region.keysAt("")).map(async (key) => [key, await bucket.get(key)] as const),
+    );
+    await region.expire(0);
+    const member = await putBack();
+    for (let n = 0; n < 10; n++) member.write("later", n);
+    await member.tick(DAY);
+    await region.expire(0);
+    for (const [key, bytes] of objects) await bucket.putIfAbsent(key, must(bytes, key));
+    for (let period = 0; period < 2; period++) await member.tick(5 * MINUTE);
+    expect(await rowsAfterRestore()).toEqual(["a", "later", "lost"]);
+  });
+
   test("keeps the lost checkpoint in reach of a restore, behind a thousand others and after pruning", async () => {
     const putBack = await snapshot();
     region.member.write("lost");
@@ -112,6 +153,11 @@ describe("a member that only the store connects with another", () => {
     return { other, write: async (id) => (other.write(id), other.take("d0")) };
   }
 
+  function revokeOther(): void {
+    const revocation = { id: TOKENS.revoked + hostId(CLUSTER, OTHER), hash: JSON.stringify({ at: region.nowMs }) };
+    region.member.commit({ table: TOKENS.table, values: revocation });
+  }
+
   function removeOther(): void {
     region.member.commit(must(region.member.store.members.eviction(OTHER), "an eviction"));
   }
@@ -139,7 +185,25 @@ describe("a member that only the store connects with another", () => {
     await region.member.tick(5 * MINUTE);
     expect(fault()).toBeUndefined();
     removeOther();
+    await region.member.maintain(5000);
     expect(fault()).toContain(REMEDY);
+    expect(fault()).not.toContain("revoked by now");
+    revokeOther();
+    expect(fault()).toContain("revoked by now");
+  });
+
+  test("reports nothing for one that has only taken checkpoints, however many were taken here", async () => {
+    const other = await region.startCutOff(OTHER);
+    onTestFinished(async () => other.close());
+    for (let period = 0; period < 20; period++) {
+      await other.tick(5 * MINUTE);
+      for (let n = 0; n < 5; n++) {
+        region.member.write(`here-${period}-${n}`);
+        await region.member.take("d0");
+      }
+    }
+    for (let period = 0; period < 4; period++) await region.member.tick(5 * MINUTE);
+    expect([fault(), await noted(), region.member.store.deletions.keepsOld]).toEqual([undefined, [], false]);
   });
 
   test("advises no restore while a removed one goes on", async () => {
@@ -155,8 +219,7 @@ describe("a member that only the store connects with another", () => {
 
   test("misses no write of a revoked host, since no restore would take it", async () => {
     const { write } = await startOther();
-    const revocation = { id: TOKENS.revoked + hostId(CLUSTER, OTHER), hash: JSON.stringify({ at: region.nowMs }) };
-    region.member.commit({ table: TOKENS.table, values: revocation });
+    revokeOther();
     await write("refused");
     for (let period = 0; period < 4; period++) await region.member.tick(5 * MINUTE);
     expect(fault()).toBeUndefined();

@@ -20,15 +20,20 @@ import { judgeBy, REVOKED_HOSTS, revokedHostsIn } from "../restoring/admission.j
 import { CheckTurns } from "../schedule/check-turns.js";
 import { newestNotedMs } from "../schedule/noted.js";
 import { SharedRuns } from "../shared-runs.js";
+import { revokedNodesIn } from "../shut-out-watch.js";
 import type { StoreClock } from "../store-clock.js";
 import { readAwaited, writeAwaited } from "./awaited-file.js";
 import { growingFinding, lostFinding } from "./findings.js";
-import { holdsWrites } from "./held-writes.js";
+import { heldBy, holdsWrites } from "./held-writes.js";
+import { isIdleBranch } from "./idle-branch.js";
 import { judgeSurplus, type Surplus } from "./surplus.js";
 
 export interface LostWritesWatchOptions {
   readonly objects: ObjectStore;
-  readonly store: Pick<SqliteStore, "cluster" | "holdings" | "digest" | "read" | "checkpoints" | "members">;
+  readonly store: Pick<
+    SqliteStore,
+    "cluster" | "holdings" | "digest" | "read" | "checkpoints" | "members" | "deletions"
+  >;
   readonly clock: Pick<StoreClock, "nowMs" | "estimateMs">;
   readonly nodeDir: string;
   readonly self: string;
@@ -49,6 +54,8 @@ const LOOK_AGAIN_MS = 30_000;
 const LOOKING_AT_ONCE = 15;
 /** A look reaches so far back before the last one, since a base gets its manifest long after its time. */
 const OVERLAP_MS = 30 * 60_000;
+/** In a large cluster a member seldom has its turn. It must hear of a note before it forgets the deletions of two hours ago. */
+const READ_NOTES_EVERY_MS = 3_600_000;
 /** Checkpoints that need not be read. Beyond this number the oldest are forgotten, and may be read again. */
 const KNOWN_MAX = 2000;
 /** Beyond it, the branches with the fewest versions are left out. */
@@ -67,7 +74,10 @@ export class LostWritesWatch {
   #hasFailed = false;
   /** The last checkpoint of each branch with writes that this agent lacked at the last look. */
   #branches: readonly Manifest[] = [];
+  /** By id, whether a branch that nobody will supply has changed rows. */
+  #hasChanges = new Map<string, boolean>();
   #notes: readonly LostWrites[] = [];
+  #notesReadAtMs = 0;
 
   constructor(options: LostWritesWatchOptions) {
     const { store, self, others } = (this.#options = options);
@@ -84,14 +94,20 @@ export class LostWritesWatch {
     const awaited = this.#branchesThatAre("awaited");
     const lost = [
       ...this.#notes.filter((note) => !holdsWrites(store, note) && !awaited.some((tip) => includes(tip, note))),
-      ...this.#branchesThatAre("lost").map(({ id }) => ({ id, cause: "ahead" as const })),
+      ...this.#branchesThatAre("lost").map(({ id, by }) => ({ id, cause: "ahead" as const, by: by.node })),
     ];
-    return lost[0] && lostFinding(store.cluster.name, lost[0]);
+    const [first] = lost;
+    return first && lostFinding(store.cluster.name, first, revokedNodesIn(store).includes(first.by ?? ""));
   }
 
   /** Call it before each checkpoint, which would hide the newest one of the store. Throws as the object store does. */
   async untilLooked(): Promise<void> {
     if (this.#looked === undefined) await this.#looks.run();
+  }
+
+  /** Call it when the store has lost a checkpoint. It may be another store than was compared, such as a volume that was mounted late. */
+  lookAnew(): void {
+    this.#looked = this.#triedAtMs = undefined;
   }
 
   /** Call it every few seconds. Never throws. */
@@ -101,7 +117,10 @@ export class LostWritesWatch {
       if (this.#looked !== undefined) this.#learn(store.checkpoints.list().map(({ manifest }) => manifest));
       if (!isEntitled()) return;
       if (this.#isDue(clock.estimateMs())) await this.#looks.run();
-      if (!this.#hasFailed) await this.#noteLost();
+      if (this.#hasFailed) return;
+      if (this.#options.takesTurns && Math.abs(clock.estimateMs() - this.#notesReadAtMs) >= READ_NOTES_EVERY_MS)
+        await this.#readNotes();
+      await this.#noteLost();
     } catch (thrown) {
       this.#hasFailed = true;
       onFailed(thrown);
@@ -124,11 +143,13 @@ export class LostWritesWatch {
     const startMs = newestNotedMs(this.#atStart.notes, cluster.generation, nowMs);
     const sinceMs = Math.max(startMs, Math.min(this.#looked?.lastMs ?? 0, nowMs) - OVERLAP_MS);
     const read = await readNewestManifests(objects, { cluster, sinceMs, nowMs, known: this.#known });
-    const before = this.#looked === undefined ? await this.#readAwaited() : this.#branches;
-    const notes = await readLostWrites(objects, cluster.name, cluster.generation);
+    const before = [...this.#branches, ...(this.#looked === undefined ? await this.#readAwaited() : [])];
     const lacked = await this.#lackedOf([...read, ...before], nowMs);
-    this.#branches = tipsOf(lacked).slice(0, BRANCHES_MAX);
-    this.#notes = notes.filter((note) => !holdsWrites(store, note));
+    const isOver = (tip: Manifest): boolean => this.#hasChanges.get(tip.id) === false;
+    this.#branches = tipsOf(lacked)
+      .filter((tip) => !isOver(tip))
+      .slice(0, BRANCHES_MAX);
+    await this.#readNotes();
     this.#learn(read.map(({ id }) => id));
     [this.#looked, this.#hasFailed] = [{ firstMs: this.#looked?.firstMs ?? nowMs, lastMs: nowMs }, false];
     try {
@@ -139,6 +160,15 @@ export class LostWritesWatch {
     } catch (thrown) {
       onFailed(thrown); // A full disk must not keep the finding back.
     }
+  }
+
+  async #readNotes(): Promise<void> {
+    const { objects, store, clock } = this.#options;
+    const notes = await readLostWrites(objects, store.cluster.name, store.cluster.generation);
+    this.#notes = notes.filter((note) => !holdsWrites(store, note));
+    this.#notesReadAtMs = clock.estimateMs();
+    // The other state may have an update of a row that is deleted here. Only the tombstone keeps the restore from bringing that row back.
+    store.deletions.keepsOld = this.#notes.length + this.#branches.length > 0;
   }
 
   async #readAwaited(): Promise<Manifest[]> {
@@ -168,21 +198,35 @@ export class LostWritesWatch {
   /** The note tells the other members, and makes a restore compare that checkpoint however many others follow it. */
   async #noteLost(): Promise<void> {
     if (!this.#options.hasSynced()) return;
+    await this.#findChanges();
     for (const tip of this.#branchesThatAre("lost")) {
       if (this.#notes.some(({ id }) => id === tip.id)) continue;
       await noteLostWrites(this.#options.objects, tip, "ahead");
-      this.#notes = [{ id: tip.id, holdings: tip.holdings, cause: "ahead" }, ...this.#notes];
+      this.#notes = [{ id: tip.id, holdings: tip.holdings, cause: "ahead", by: tip.by.node }, ...this.#notes];
     }
   }
 
+  /** That may take many requests, so it waits until a branch would be reported. */
+  async #findChanges(): Promise<void> {
+    const { objects, store } = this.#options;
+    const due = this.#branches.filter((tip) => !this.#hasChanges.has(tip.id) && this.#surplusOf(tip) !== "awaited");
+    const idle = new Set([...this.#hasChanges].flatMap(([id, hasChanges]) => (hasChanges ? [] : id)));
+    for (const tip of due) this.#hasChanges.set(tip.id, !(await isIdleBranch(objects, tip, heldBy(store), idle)));
+    this.#hasChanges = new Map([...this.#hasChanges].slice(-BRANCHES_MAX));
+  }
+
   #branchesThatAre(surplus: Surplus): Manifest[] {
+    return this.#branches.filter((tip) => {
+      const isReported = surplus === "awaited" || this.#hasChanges.get(tip.id) === true;
+      return isReported && this.#surplusOf(tip) === surplus && !holdsWrites(this.#options.store, tip);
+    });
+  }
+
+  #surplusOf({ by, takenAtMs }: Manifest): Surplus {
     const { store, self } = this.#options;
     const { firstMs = 0, lastMs: lookedAtMs = 0 } = this.#looked ?? {};
-    return this.#branches.filter((tip) => {
-      const takerEndedAtMs = tip.by.node === self ? firstMs : store.members.evictedAtMs(tip.by.node);
-      const verdict = judgeSurplus({ takenAtMs: tip.takenAtMs, lookedAtMs, takerEndedAtMs });
-      return verdict === surplus && !holdsWrites(store, tip);
-    });
+    const takerEndedAtMs = by.node === self ? firstMs : store.members.evictedAtMs(by.node);
+    return judgeSurplus({ takenAtMs, lookedAtMs, takerEndedAtMs });
   }
 
   #learn(ids: readonly string[]): void {

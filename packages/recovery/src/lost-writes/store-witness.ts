@@ -22,7 +22,8 @@ export async function confirmByStore(store: Database, objects: ObjectStore, whyU
   if (hasLater !== false) store.lineage.storeDoubt = hasLater === true ? "old-copy" : "unconfirmed";
 }
 
-async function hasLaterVersions(store: Database, objects: ObjectStore, issued: number): Promise<boolean> {
+/** Undefined if the store lacks even the checkpoint that this database knows, as an empty mount point does. */
+async function hasLaterVersions(store: Database, objects: ObjectStore, issued: number): Promise<boolean | undefined> {
   const { cluster, origin } = store;
   const notes = store.checkpoints.list();
   const readNewest = async (nowMs: number) =>
@@ -31,6 +32,7 @@ async function hasLaterVersions(store: Database, objects: ObjectStore, issued: n
     objects.now().then(readNewest),
     readLostWrites(objects, cluster.name, cluster.generation),
   ]);
+  if (states[0].length === 0 && notes.length > 0) return undefined;
   const own = Ranges.of(1, issued);
   return states.flat().some(({ holdings }) => !Ranges.parse(holdings[origin] ?? "").subtract(own).isEmpty);
 }

@@ -87,6 +87,8 @@ export interface Start {
 /** The pause between two tries to reach the store doubles from the first value to the second. */
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 10_000;
+/** A store that hangs fails only after minutes. Later tries wait that long, so that a slow store can still restore a lost region. */
+const ASK_SEEDS_AFTER_MS = 15_000;
 
 /** Files of the node itself, which survive a restore. The followed apps are other regions' machines, which no restore concerns. */
 const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
@@ -113,7 +115,9 @@ export async function prepareDataDir(start: Start): Promise<number> {
   const isEnded = takeEndedMark(nodeDir);
   for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
     try {
-      const withinMs = isEnded || needsStore ? undefined : lookWithinMs;
+      const isFirstTry = pauseMs === RETRY_MIN_MS;
+      const mayAskSeeds = isFirstTry && present === undefined && start.generationAtSeeds !== undefined;
+      const withinMs = mayAskSeeds ? ASK_SEEDS_AFTER_MS : isEnded || needsStore ? undefined : lookWithinMs;
       const current = await answerWithin(generationToBegin(start, objects, present), withinMs, objects);
       if (current === undefined) return present ?? FIRST_GENERATION;
       const beyond = current.generation === FIRST_GENERATION ? await generationBeyond(start, objects) : undefined;

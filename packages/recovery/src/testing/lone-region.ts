@@ -200,7 +200,7 @@ export class Member {
       takeBase: async (request) => takeBase(objects, { ...request, databasePath, store: "", keyFile: undefined }),
       divergence: new Divergence(() => region.nowMs),
       beforeTaking: async () => this.lostWrites.untilLooked(),
-      onVanished: ignore,
+      onVanished: () => this.lostWrites.lookAnew(),
     });
     [this.#region, this.store, this.#deltas, this.#taking, this.#clock] = [region, store, deltas, taking, clock];
     this.#objects = objects;

@@ -7,7 +7,7 @@ import { SqliteStore } from "@patina/store";
 import { newDbId, newNodeId } from "@patina/system";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { listInstances } from "./instances.js";
+import { listInstances, scanInstances } from "./instances.js";
 
 const SCHEMA = `
 -- @app app
@@ -66,4 +66,15 @@ test("pages of any size have every machine once, and started ones come first", (
 
 test("a token that no page has returned is refused", () => {
   for (const after of ["x", "", "AAAA"]) expect(() => listInstances(store, "app-1", 1, after)).toThrow("no token");
+});
+
+test.each([0, 1, 3, 4, 10])("a scan of %i machines has the rows of the list, in pages of at most three", (count) => {
+  const app = appWith(
+    Array.from({ length: count }, (_, n) => STATES[n % STATES.length] ?? null),
+    count >> 1,
+  );
+  const pages = [...scanInstances(store, app, 3)];
+  const sorted = (rows: readonly object[]): string[] => rows.map((row) => JSON.stringify(row)).sort();
+  expect(sorted(pages.flat())).toEqual(sorted(listInstances(store, app, 100).machines));
+  expect(pages.length).toBe(Math.max(1, Math.ceil(count / 3) + Math.ceil((count >> 1) / 3)));
 });

@@ -57,6 +57,36 @@ export function listInstances(store: SqliteStore, app: string, limit: number, af
   return { machines, leftOut, next: leftOut === 0 ? undefined : tokenOf(place) };
 }
 
+/**
+ * All machines of an app, in no order, and in at least one page. The keys are read once, whereas each page of `listInstances` sorts and counts
+ * all that follow it. A machine that is added between two pages is left out.
+ */
+export function* scanInstances(store: SqliteStore, app: string, pageRows: number): Generator<Instance[]> {
+  let page: Instance[] = [];
+  for (const table of store.apps.machineTables()) {
+    const [names, ofApp] = [store.apps.key(table).map(quoteName).join(), appCondition(store, table)];
+    const keys = store.read(`SELECT ${names} ${ofApp}`, [app]);
+    const byKey = `SELECT * FROM ${quoteName(table)} WHERE (${names}) = (${store.apps
+      .key(table)
+      .map(() => "?")
+      .join()})`;
+    for (let first = 0; first < keys.length; first += pageRows) {
+      if (page.length > 0) yield page;
+      const rows =
+        keys.length <= pageRows
+          ? store.read(`SELECT * ${ofApp}`, [app])
+          : keys.slice(first, first + pageRows).flatMap((key) => store.read(byKey, key));
+      const columns = store.columns(table);
+      page = rows.map((row) => instanceOf(columns, row));
+    }
+  }
+  yield page;
+}
+
+function instanceOf(columns: readonly string[], row: readonly SqlValue[]): Instance {
+  return Object.fromEntries(columns.map((name, i) => [name, valueToJson(row[i] ?? null)]));
+}
+
 export function isStarted(row: Instance): boolean {
   return !(STATE in row) || row[STATE] === STARTED;
 }
@@ -102,7 +132,7 @@ function read(
     const page = { rows: [] as Instance[], bytes: 0, lastKey: undefined as readonly SqlValue[] | undefined };
     for (const row of found) {
       if (page.rows.length >= room.rows || page.bytes >= room.bytes) return page;
-      page.rows.push(Object.fromEntries(columns.map((name, i) => [name, valueToJson(row[i] ?? null)])));
+      page.rows.push(instanceOf(columns, row));
       [page.bytes, page.lastKey] = [page.bytes + bytesOf(row), key.map((name) => row[columns.indexOf(name)] ?? null)];
     }
     return { ...page, lastKey: undefined };

@@ -15,7 +15,8 @@ import {
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { everySecondsAlone, inSlices, monotonicMs } from "@patina/system";
 import { watchMachines } from "@patina/telemetry";
-import { appsOn, machinesOf } from "../machines/machines.js";
+import { scanInstances } from "../machines/instances.js";
+import { appsOn, workerColumns } from "../machines/machines.js";
 import type { Vouching } from "../machines/vouching.js";
 import { named } from "./findings.js";
 
@@ -162,16 +163,13 @@ class Census {
   *#count(app: string): Generator<boolean, void> {
     const { daemon, vouching, rules } = this.#inputs;
     let health = NO_MACHINES;
-    let after: string | undefined;
-    do {
-      const { machines, next, ...about } = machinesOf(daemon.store, vouching, app, { limit: PAGE_ROWS, after });
+    for (const instances of scanInstances(daemon.store, app, PAGE_ROWS)) {
       // Notes of moves concern the whole app. Each region counts the rows that it has.
-      const region = { region: "", instances: machines, hosts: about.hosts, ...(about.out && { out: about.out }) };
-      health = healthOf(listMachines([region], rules), health);
-      after = next;
-      if (after === undefined) this.#record(app, health);
+      const { hosts, out } = vouching.about(instances, workerColumns(daemon.store));
+      health = healthOf(listMachines([{ region: "", instances, hosts, ...(out && { out }) }], rules), health);
       yield true;
-    } while (after !== undefined);
+    }
+    this.#record(app, health);
   }
 
   #record(app: string, health: AppHealth): void {

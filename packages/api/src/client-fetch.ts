@@ -4,7 +4,7 @@ import { OPERATION_HEADER } from "@patina/contract";
 import { Connections } from "./client-connections.js";
 import { ownError } from "./client-errors.js";
 import { currentIdentity, currentOperation } from "./client-identity.js";
-import { send } from "./client-request.js";
+import { type Answered, send, type Sending } from "./client-request.js";
 import { expectedNameAt, wayTo } from "./client-ways.js";
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
@@ -22,6 +22,9 @@ interface Trusted {
   /** Each cluster and each expected name has connections of its own, since a server's certificate is checked only when one opens. */
   readonly byCluster: Map<string, Connections>;
 }
+
+/** Beyond it, the redirect is the answer, which the caller reports. */
+const REDIRECTS_MAX = 5;
 
 const plain = new Connections();
 let trusted: Trusted | undefined;
@@ -72,15 +75,25 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
       ...(authorization === undefined ? {} : { authorization: authorization.trim() }),
       ...(operation === undefined ? {} : { [OPERATION_HEADER]: operation }),
     };
-    const answer: Pick<Response, "status" | "ok" | "text"> = await send(way, to, {
-      method,
-      headers,
-      body,
-      signal: init.signal ?? undefined,
-      socketPath,
-    });
+    const sending = { method, headers, body, signal: init.signal ?? undefined, socketPath };
+    const answer: Pick<Response, "status" | "ok" | "text"> = await sendFollowing(way, to, sending);
     return answer as Response; // The calls read no other member than `Answered` has.
   };
+}
+
+/** A proxy before the agents may redirect. As with `fetch`, another origin gets no credential, and no write becomes a GET in silence. */
+async function sendFollowing(way: Connections, url: string, sending: Sending, left = REDIRECTS_MAX): Promise<Answered> {
+  const answer = await send(way, url, sending);
+  const location = answer.headers.get("location");
+  const redirects = sending.method === "GET" ? [301, 302, 303, 307, 308] : [307, 308];
+  const isRepeatable = sending.socketPath === undefined && (sending.body ?? new Uint8Array()) instanceof Uint8Array;
+  if (left === 0 || location === null || !redirects.includes(answer.status) || !isRepeatable) return answer;
+  if (!URL.canParse(location, url)) return answer;
+  await answer.body.cancel();
+  const { href, origin } = new URL(location, url);
+  if (origin === new URL(url).origin) return sendFollowing(way, href, sending, left - 1);
+  const { authorization: _, ...headers } = sending.headers;
+  return sendFollowing(connectionsTo(origin), href, { ...sending, headers }, left - 1);
 }
 
 /** The connections stay open for the next requests, until the authorities change. */

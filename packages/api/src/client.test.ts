@@ -37,6 +37,29 @@ test("an incomplete answer is an error", async () => {
   await expect(client.query("SELECT 1")).rejects.toMatchObject({ code: "agent-unreachable" });
 });
 
+test("a redirect is followed, without the credential if it leads to another origin, and not for ever", async () => {
+  const seen: unknown[] = [];
+  const { url } = await clientOf((request, response) => {
+    seen.push([request.method, request.url, request.headers.authorization]);
+    request.resume();
+    response.writeHead(200, { "content-type": "application/json" }).end("{}");
+  });
+  const proxy = await clientOf((request, response) => {
+    seen.push([request.method, request.url, request.headers.authorization]);
+    const location = { "/old": "/new", "/new": `${url}/there` }[request.url ?? ""] ?? "/loop";
+    request.resume();
+    response.writeHead(308, { location }).end();
+  });
+  const client = new PatinaClient(proxy.url, { sign: async () => "Bearer secret" });
+  expect(await client.request("/old", { method: "POST", body: [] })).toEqual({});
+  expect(seen).toEqual([
+    ["POST", "/old", "Bearer secret"],
+    ["POST", "/new", "Bearer secret"],
+    ["POST", "/there", undefined],
+  ]);
+  await expect(client.request("/loop")).rejects.toThrow("308");
+});
+
 test("a change of protocol is an error, and no wait without an end", async () => {
   const client = await clientOf((_request, response) =>
     response.writeHead(101, { connection: "upgrade", upgrade: "other" }).end(),

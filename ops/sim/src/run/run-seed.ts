@@ -85,7 +85,7 @@ function play(world: World): { problems: readonly string[]; healedMs: number } {
   world.start();
   world.runUntil(world.plan.faultsEndMs, look);
   // Stamps of a majority of wrong clocks have to fall due first. Any other wrong clock gets no extra time.
-  const withinMs = CONVERGE_WITHIN_MS + world.clocks.sharedLeadMs;
+  const withinMs = CONVERGE_WITHIN_MS + world.clocks.sharedLeadMs(world.nowMs);
   world.heal();
   const healedMs = world.nowMs;
   let remaining: string[];

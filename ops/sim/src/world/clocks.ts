@@ -19,7 +19,8 @@ export class Clocks {
   readonly #clocks: WallClock[];
   readonly #processes = new Map<number, { readonly clock: TrustedClock; askedMs: number }>();
   readonly #witnessesOf: (node: number) => readonly number[];
-  #sharedLeadMs = 0;
+  /** The latest time that most clocks of one comparison have shown together. */
+  #sharedUntilMs = 0;
 
   /** `witnessesOf` gives the running nodes that a node reaches. */
   constructor(
@@ -69,9 +70,9 @@ export class Clocks {
     clock.frozen = { untilMs: nowMs + forMs, wallMs: this.#wallMs(clock, nowMs) };
   }
 
-  /** How far most clocks of one comparison have ever been ahead together. No member can tell that from the right time. */
-  get sharedLeadMs(): number {
-    return this.#sharedLeadMs;
+  /** How long it takes until the stamps fall due that most clocks of one comparison have confirmed. No member can tell those from right ones. */
+  sharedLeadMs(nowMs: number): number {
+    return Math.max(0, this.#sharedUntilMs - nowMs);
   }
 
   /** Corrects all clocks. A stamp from the future stays in the future. */
@@ -84,7 +85,7 @@ export class Clocks {
     const leads = nodes.map((node) => this.#hostNow(node, nowMs).wallMs - EPOCH_MS - nowMs);
     const isShared = (ms: number): boolean =>
       2 * leads.filter((it) => Math.abs(it - ms) <= TOLERANCE_MS).length > leads.length;
-    this.#sharedLeadMs = Math.max(this.#sharedLeadMs, ...leads.filter(isShared));
+    this.#sharedUntilMs = Math.max(this.#sharedUntilMs, ...leads.filter(isShared).map((ms) => nowMs + ms));
   }
 
   #hostNow(node: number, nowMs: number): Now {

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { proofsOf, runWhile, turnAt, TURNS } from "./ci/rotation.mjs";
+import { runWhile, turnAt, turnOf, TURNS } from "./ci/rotation.mjs";
 import { filesOf, runsAlone } from "./suites.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -32,7 +32,9 @@ test("all commits of a day have the same long proofs, and the days of a week hav
   const turnOn = (day: number, time: string): number => turnAt(Date.parse(`2027-03-1${day}T${time}Z`) / 1000);
   expect(turnOn(0, "00:00:00")).toBe(turnOn(0, "23:59:59"));
   const proofs = [...filesIn("long")];
-  const ofWeek = Array.from({ length: TURNS }, (_, day) => proofsOf(turnOn(day, "12:00:00"), proofs));
+  const ofWeek = Array.from({ length: TURNS }, (_, day) =>
+    proofs.filter((name) => turnOf(name) === turnOn(day, "12:00:00")),
+  );
   expect(ofWeek.flat().toSorted()).toEqual(proofs.toSorted());
 });
 
@@ -44,6 +46,7 @@ test("CI runs the stages after a failed one, and ends with what has failed", () 
   );
   expect(failed.stdout).toContain("has run");
   expect(failed.stdout).toMatch(/== failed\none ended with status 3\n {2}FAILED: a test\nthree ended with status 1\n$/);
+  expect(run("stage one echo NOT REACHED: a proof").stdout).toMatch(/in all\nNOT REACHED: a proof\n$/);
   expect([failed.status, run("stage one echo FAILED is only a word here").status]).toEqual([1, 0]);
 });
 

@@ -60,6 +60,7 @@ function failuresIn(module: TestModule): string[] {
   if (failed.length > 0) return failed.map((test) => `${file} > ${test.fullName}`);
   // A file that fails to load, or a failing hook, fails the run without failing a test.
   if (module.state() === "failed") return [file];
+  if (module.state() === "pending" || module.state() === "queued") return [`${file} has not finished`];
   return tests.length === 0 ? [`${file} has no test: give it one that is skipped with a reason`] : [];
 }
 

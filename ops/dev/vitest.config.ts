@@ -45,9 +45,6 @@ const SHARED: ProjectConfig = {
   expect: { poll: { timeout: 20_000 } },
 };
 
-/** Separate processes and modules for each file would take a tenth longer. */
-const FORKS: ProjectConfig = { pool: "forks", isolate: false };
-
 /** The projects run one after the other. */
 function inOrder(...projects: ProjectConfig[]): TestProjectInlineConfiguration[] {
   return projects.map((test, n) => ({ root, cacheDir, test: { ...SHARED, ...test, sequence: { groupOrder: n + 1 } } }));
@@ -58,8 +55,10 @@ export default defineConfig({
   cacheDir,
   test: {
     projects: inOrder(
-      { name: "pairs", include: inPairs, maxWorkers: 2, ...FORKS },
-      { name: "alone", include: alone, maxWorkers: 1, ...FORKS },
+      // Separate processes and modules for each file would take a tenth longer.
+      { name: "pairs", include: inPairs, maxWorkers: 2, pool: "forks", isolate: false },
+      // One process would get all these files at once, and its death would end the rest of them.
+      { name: "alone", include: alone, maxWorkers: 1, pool: "forks", isolate: true },
       { name: "network", include: inSandbox, maxWorkers: 1, pool: sandboxPool },
     ),
     sequence: { sequencer: LongFirst },

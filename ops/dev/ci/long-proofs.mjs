@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { relative } from "node:path";
 import { parseArgs } from "node:util";
 import { root } from "../build/step.mjs";
-import { proofsOf, runWhile, turnAt, TURNS } from "./rotation.mjs";
+import { runWhile, turnAt, turnOf, TURNS } from "./rotation.mjs";
 
 const USAGE = `usage: npm run proof:turn -- [--list] [--turn 1-${TURNS} | --commit COMMIT] [--minutes N]
 
@@ -58,11 +58,11 @@ function passes({ name, command: [program, ...args] }) {
 }
 
 const { turn, minutes, isList } = readArguments();
-const proofs = proofsOf(turn, allProofs());
+const proofs = allProofs().filter(({ name }) => turnOf(name) === turn);
 say(`turn ${turn} of ${TURNS}:${proofs.map(({ name }) => `\n  ${name}`).join("")}`);
 if (!isList) {
   const { passed, failed, unreached } = runWhile(proofs, () => process.uptime() < minutes * 60, passes);
-  for (const { name } of unreached) say(`not reached: ${name}`);
+  for (const { name } of unreached) say(`NOT REACHED: ${name}`);
   for (const { name } of failed) say(`FAILED: ${name}`);
   say(`proofs: ${passed.length} passed, ${failed.length} failed, ${unreached.length} skipped`);
   process.exitCode = failed.length === 0 ? 0 : 1;

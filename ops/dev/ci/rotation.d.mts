@@ -3,7 +3,7 @@ export const TURNS: number;
 
 export function turnAt(unixSeconds: number): number;
 
-export function proofsOf<Proof>(turn: number, proofs: readonly Proof[]): Proof[];
+export function turnOf(name: string): number;
 
 export function runWhile<Proof>(
   proofs: readonly Proof[],

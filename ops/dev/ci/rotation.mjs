@@ -1,4 +1,5 @@
 /** Which long proofs one run of CI takes, and where it stops. */
+import { createHash } from "node:crypto";
 
 /** All long proofs take about two hours, and CI has a quarter of an hour to spare. */
 export const TURNS = 7;
@@ -12,9 +13,9 @@ export function turnAt(unixSeconds) {
   return (Math.floor(unixSeconds / DAY_SECONDS) % TURNS) + 1;
 }
 
-/** Neighbours go to different turns, since the longest proofs share a few folders. */
-export function proofsOf(turn, proofs) {
-  return proofs.filter((_, n) => (n % TURNS) + 1 === turn);
+/** A proof's name alone decides, so a new proof moves no other one to another turn. */
+export function turnOf(name) {
+  return (createHash("sha256").update(name).digest().readUInt32BE() % TURNS) + 1;
 }
 
 /** Runs one proof after the other, also after a failure, for as long as `mayStart` allows. */

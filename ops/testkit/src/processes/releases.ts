@@ -29,7 +29,7 @@ export function commitNamed(name: string): string {
   const args = ["-C", CHECKOUT, "rev-parse", "--verify", "--short=7", "--end-of-options", `${name}^{commit}`];
   const { status, stdout } = spawnSync("git", args, { encoding: "utf8" });
   if (status !== 0) throw new Error(`there is no commit ${name}`);
-  return stdout.trim();
+  return LAST_RELEASE.startsWith(stdout.trim()) ? LAST_RELEASE : stdout.trim();
 }
 
 /** Returns its directory. `commit` is a release or any other hash. Needs git and an npm registry. */

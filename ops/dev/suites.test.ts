@@ -20,12 +20,15 @@ test("`npm test` has the three jobs, and CI always has the upgrade", () => {
   expect(filesIn("fleets")).toContain("ops/e2e/src/hosts/upgrade.proof.test.ts");
 });
 
-test("a file that starts a fleet runs alone", () => {
-  const startsFleet = (path: string): boolean =>
-    /\b(Fleet\.(start|with)|startQuietFleet)\(/.test(readFileSync(join(ROOT, path), "utf8"));
-  const files = [...filesIn("all")].filter((path) => startsFleet(path));
-  expect(files.length).toBeGreaterThan(100);
-  expect(files.filter((path) => !runsAlone(path))).toEqual([]);
+test("a file that starts a fleet and judges it by seconds runs alone, wherever it lies", () => {
+  const isTimed = (path: string): boolean => {
+    const text = readFileSync(join(ROOT, path), "utf8");
+    return /\b(Fleet\.(start|with)|startQuietFleet)\(/.test(text) && /\b(Observer\.start|expectWithin)\(/.test(text);
+  };
+  const files = [...filesIn("all")].filter(isTimed);
+  expect(files.length).toBeGreaterThan(20);
+  expect(files.filter((path) => !runsAlone(path, ROOT))).toEqual([]);
+  expect(runsAlone("ops/e2e/src/region/row-writes.test.ts", ROOT)).toBe(false);
 });
 
 test("all commits of a day have the same long proofs, and the days of a week have each proof once", () => {

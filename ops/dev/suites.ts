@@ -6,8 +6,11 @@ const HOMES = ["packages", "regional", "global", "ops"];
 const GENERATED = ["dist", "node_modules"];
 /** Tests that start fleets, simulate them, or kill processes take most of the time. */
 const FLEET_TEST = /^ops\/(e2e|scenarios)\/|^ops\/sim\/src\/(?!explore\/)|\/src\/proof\/|\.(network|int)\./;
-/** These run real agents, and judge them by seconds. The other fleet tests run in virtual time, or have no deadline. */
-const REAL_TIME_TEST = /^ops\/(e2e|scenarios|bench)\/|^packages\/daemon\/src\/proof\/|\.network\.|\/wedge\.int\./;
+/** These run real agents. The other fleet tests run in virtual time, or have no deadline. */
+const REAL_AGENTS = /^ops\/(e2e|scenarios|bench)\/|^packages\/daemon\/src\/proof\/|\/wedge\.int\./;
+/** What a test that judges by seconds uses. One that only waits for conditions passes on a busy computer, too. */
+const JUDGES_BY_SECONDS =
+  /Observer|SteadyRequests|expectWithin|toBeLessThan|performance\.now|monotonicMs|WITHIN_MS = 1?\d_?000\b/;
 /** The fleet tests of `npm test`: the three jobs, and the README's commands. */
 const QUICK_FLEET_TESTS = ["ops/e2e/src/setup/three-jobs.test.ts", "ops/e2e/src/setup/dev-fleet.test.ts"];
 /** CI runs the upgrade from the last release for every commit. */
@@ -38,9 +41,10 @@ export function filesOf(suite: string | undefined, root: string): { include: str
   return { include, exclude: GENERATED.map((name) => `**/${name}/**`) };
 }
 
-/** Two fleets on two cores make each other late, so nothing runs beside such a file. */
-export function runsAlone(path: string): boolean {
-  return REAL_TIME_TEST.test(path);
+/** Two fleets on two cores make each other late, so nothing runs beside a file that would take that for a fault. */
+export function runsAlone(path: string, root: string): boolean {
+  if (path.includes(".network.")) return true;
+  return REAL_AGENTS.test(path) && (isProof(path) || JUDGES_BY_SECONDS.test(readFileSync(join(root, path), "utf8")));
 }
 
 function testsIn(root: string, folder: string): string[] {

@@ -23,8 +23,8 @@ const { include, exclude } = filesOf(process.env["PATINA_SUITE"], root); // test
 
 /** Files with `.network.` in their name run in a sandbox. */
 const inSandbox = include.filter((path) => path.includes(".network."));
-const alone = include.filter((path) => runsAlone(path) && !inSandbox.includes(path));
-const inPairs = include.filter((path) => !runsAlone(path));
+const alone = include.filter((path) => runsAlone(path, root) && !inSandbox.includes(path));
+const inPairs = include.filter((path) => !runsAlone(path, root));
 
 const cacheDir = "node_modules/.cache/vitest";
 const SHARED: ProjectConfig = {

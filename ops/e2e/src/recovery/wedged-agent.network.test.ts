@@ -40,6 +40,10 @@ test(
 test("every other runbook is followed by the test of its name", () => {
   const tests = readFileSync(new URL("runbooks.proof.test.ts", import.meta.url), "utf8");
   const pages = readdirSync(join(CHECKOUT, "ops/runbooks")).map((file) => file.replace(".md", ""));
-  // These two have a file of their name.
-  expect(pages.filter((name) => !tests.includes(`test("${name}"`))).toEqual(["lost-everything", "wedged-agent"]);
+  // These have a file of their name.
+  expect(pages.filter((name) => !tests.includes(`test("${name}"`))).toEqual([
+    "lost-everything",
+    "old-disk",
+    "wedged-agent",
+  ]);
 });

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { runWhile, turnAt, turnOf, TURNS } from "./ci/rotation.mjs";
+import { runWithin, turnAt, turnOf, TURNS } from "./ci/rotation.mjs";
 import { filesOf, runsAlone } from "./suites.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -31,14 +31,14 @@ test("a file that starts a fleet and judges it by seconds runs alone, wherever i
   expect(runsAlone("ops/e2e/src/region/row-writes.test.ts", ROOT)).toBe(false);
 });
 
-test("all commits of a day have the same long proofs, and the days of a week have each proof once", () => {
-  const turnOn = (day: number, time: string): number => turnAt(Date.parse(`2027-03-1${day}T${time}Z`) / 1000);
+test("all commits of a day have the same long proofs, and the days of a fortnight have each proof once", () => {
+  const turnOn = (day: number, time: string): number => turnAt(Date.parse(`2027-03-${10 + day}T${time}Z`) / 1000);
   expect(turnOn(0, "00:00:00")).toBe(turnOn(0, "23:59:59"));
   const proofs = [...filesIn("long")];
-  const ofWeek = Array.from({ length: TURNS }, (_, day) =>
+  const ofTurns = Array.from({ length: TURNS }, (_, day) =>
     proofs.filter((name) => turnOf(name) === turnOn(day, "12:00:00")),
   );
-  expect(ofWeek.flat().toSorted()).toEqual(proofs.toSorted());
+  expect(ofTurns.flat().toSorted()).toEqual(proofs.toSorted());
 });
 
 test("CI runs the stages after a failed one, and ends with what has failed", () => {
@@ -55,10 +55,10 @@ test("CI runs the stages after a failed one, and ends with what has failed", () 
 
 test("a failure stops no other proof, and those that come too late are named", () => {
   let left = 2;
-  const outcome = runWhile(
+  const outcome = runWithin(
     ["a", "b", "c"],
-    () => left-- > 0,
-    (proof: string) => proof !== "a",
+    () => left--,
+    (proof: string) => (proof === "a" ? "failed" : "passed"),
   );
   expect(outcome).toEqual({ failed: ["a"], passed: ["b"], unreached: ["c"] });
 });

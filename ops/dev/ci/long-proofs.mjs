@@ -6,13 +6,13 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { relative } from "node:path";
 import { parseArgs } from "node:util";
 import { root } from "../build/step.mjs";
-import { runWhile, turnAt, turnOf, TURNS } from "./rotation.mjs";
+import { runWithin, turnAt, turnOf, TURNS } from "./rotation.mjs";
 
 const USAGE = `usage: npm run proof:turn -- [--list] [--turn 1-${TURNS} | --commit COMMIT] [--minutes N]
 
   --list       only prints the proofs
   --turn       the turn to run; by default that of the day on which HEAD, or COMMIT, was written
-  --minutes    starts no proof after so many minutes
+  --minutes    ends the turn after so many minutes, and names the proofs that have not finished
 `;
 const VITEST = "node_modules/vitest/vitest.mjs";
 const CONFIG = ["--config", "ops/dev/vitest.config.ts"];
@@ -52,16 +52,21 @@ function allProofs() {
   return [...names.map((name) => ({ name, command: [process.execPath, VITEST, "run", ...CONFIG, name] })), RELEASE];
 }
 
-function passes({ name, command: [program, ...args] }) {
+/** The status with which `timeout` says that it has ended the command, and every process that this has started. */
+const TIMED_OUT = 124;
+
+function run({ name, command }, seconds) {
   say(`\nproof: ${name}`);
-  return spawnSync(program, args, { ...options, stdio: "inherit" }).status === 0;
+  const [program, ...args] = seconds === Infinity ? command : ["timeout", "--kill-after=20", `${seconds}s`, ...command];
+  const { status } = spawnSync(program, args, { ...options, stdio: "inherit" });
+  return status === 0 ? "passed" : status === TIMED_OUT ? "unreached" : "failed";
 }
 
 const { turn, minutes, isList } = readArguments();
 const proofs = allProofs().filter(({ name }) => turnOf(name) === turn);
 say(`turn ${turn} of ${TURNS}:${proofs.map(({ name }) => `\n  ${name}`).join("")}`);
 if (!isList) {
-  const { passed, failed, unreached } = runWhile(proofs, () => process.uptime() < minutes * 60, passes);
+  const { passed, failed, unreached } = runWithin(proofs, () => minutes * 60 - process.uptime(), run);
   for (const { name } of unreached) say(`NOT REACHED: ${name}`);
   for (const { name } of failed) say(`FAILED: ${name}`);
   say(`proofs: ${passed.length} passed, ${failed.length} failed, ${unreached.length} skipped`);

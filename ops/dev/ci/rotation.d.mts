@@ -5,8 +5,10 @@ export function turnAt(unixSeconds: number): number;
 
 export function turnOf(name: string): number;
 
-export function runWhile<Proof>(
+type Outcome = "passed" | "failed" | "unreached";
+
+export function runWithin<Proof>(
   proofs: readonly Proof[],
-  mayStart: () => boolean,
-  passes: (proof: Proof) => boolean,
-): Record<"passed" | "failed" | "unreached", Proof[]>;
+  secondsLeft: () => number,
+  run: (proof: Proof, seconds: number) => Outcome,
+): Record<Outcome, Proof[]>;

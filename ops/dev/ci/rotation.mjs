@@ -1,8 +1,8 @@
 /** Which long proofs one run of CI takes, and where it stops. */
 import { createHash } from "node:crypto";
 
-/** All long proofs take about two hours, and CI has a quarter of an hour to spare. */
-export const TURNS = 7;
+/** All long proofs take over three hours, and CI has a quarter of an hour to spare. */
+export const TURNS = 14;
 const DAY_SECONDS = 86_400;
 
 /**
@@ -18,13 +18,12 @@ export function turnOf(name) {
   return (createHash("sha256").update(name).digest().readUInt32BE() % TURNS) + 1;
 }
 
-/** Runs one proof after the other, also after a failure, for as long as `mayStart` allows. */
-export function runWhile(proofs, mayStart, passes) {
+/** Runs one proof after the other, also after a failure. `run` gets the seconds that are left, and says which list the proof belongs to. */
+export function runWithin(proofs, secondsLeft, run) {
   const outcome = { passed: [], failed: [], unreached: [] };
   for (const proof of proofs) {
-    if (!mayStart()) outcome.unreached.push(proof);
-    else if (passes(proof)) outcome.passed.push(proof);
-    else outcome.failed.push(proof);
+    const seconds = secondsLeft();
+    outcome[seconds > 0 ? run(proof, seconds) : "unreached"].push(proof);
   }
   return outcome;
 }

@@ -52,3 +52,4 @@ export { keyFileNameIn, type StoreLocation, storeLocationOf } from "./store/stor
 export { eventOfRestore, type Restored } from "./restoring/restore-event.js";
 export type { RestorePlan } from "./procedures/request.js";
 export { confirmByStore } from "./lost-writes/store-witness.js";
+export { isAnyRunning } from "./restoring/prepare-data-dir.js";

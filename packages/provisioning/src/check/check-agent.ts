@@ -8,10 +8,10 @@ import { isOutage } from "@patina/checkpoint";
 import { agentConfigSchema, loadConfig } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { globalConfigSchema } from "@patina/global";
-import { claimantOf } from "@patina/recovery";
+import { claimantOf, isAnyRunning } from "@patina/recovery";
 import { regionalConfigSchema } from "@patina/regional";
 import { type Credentials, signIdentity } from "@patina/security";
-import { systemNow, whyUnreachable } from "@patina/system";
+import { systemNow } from "@patina/system";
 import { z } from "zod";
 import { attempt, type Finding, note } from "./finding.js";
 import { checkAddress, checkOwnName, checkSeeds, checkStore, otherSeeds } from "./surroundings.js";
@@ -70,7 +70,7 @@ export async function checkAgent(
     const release = actAs(credentials);
     const isKnown = members !== undefined && (members.gossip.tls === undefined || credentials !== undefined);
     const seeds = purpose === "join" && members !== undefined ? otherSeeds(members.gossip) : [];
-    const hasMembers = (await Promise.all(seeds.map(whyUnreachable))).includes(undefined);
+    const hasMembers = await isAnyRunning(seeds);
     const claimant = isKnown ? claimantOf(credentials) : undefined;
     await add("checkpoint store", async () =>
       hasMembers

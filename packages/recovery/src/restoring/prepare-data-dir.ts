@@ -115,9 +115,10 @@ export async function prepareDataDir(start: Start): Promise<number> {
   const isEnded = takeEndedMark(nodeDir);
   for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
     try {
-      const isFirstTry = pauseMs === RETRY_MIN_MS;
-      const mayAskSeeds = isFirstTry && present === undefined && start.generationAtSeeds !== undefined;
-      const withinMs = mayAskSeeds ? ASK_SEEDS_AFTER_MS : isEnded || needsStore ? undefined : lookWithinMs;
+      // Only a node that will ask the store again may give up early. Any other would take a slow store for one without a generation.
+      const mayTurnToSeeds = needsStore && pauseMs === RETRY_MIN_MS && start.generationAtSeeds !== undefined;
+      const usualMs = isEnded || needsStore ? undefined : lookWithinMs;
+      const withinMs = mayTurnToSeeds ? ASK_SEEDS_AFTER_MS : usualMs;
       const current = await answerWithin(generationToBegin(start, objects, present), withinMs, objects);
       if (current === undefined) return present ?? FIRST_GENERATION;
       const beyond = current.generation === FIRST_GENERATION ? await generationBeyond(start, objects) : undefined;

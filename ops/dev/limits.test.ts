@@ -91,6 +91,7 @@ const LIMITS = {
   "requests of Consul's clients, kept as read": bytes(defaultConsulLimits.requestsBytesMax),
   "apps with a watch at one agent; watches": `${count(defaultWatchLimits.appsMax)}; ${count(defaultWatchLimits.watchersMax)}`,
   "changes that a watcher may miss": `${defaultWatchConfig.historyMax} or ${bytes(defaultWatchConfig.historyCharsMax)}`,
+  "different lists of one app with a watch": count(defaultWatchLimits.questionsPerAppMax),
   "kept changes of all watched apps": bytes(defaultWatchLimits.historiesCharsMax),
   "log lines that wait for their reader": bytes(logLimits.waitingBytesMax),
 };

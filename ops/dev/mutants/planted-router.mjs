@@ -28,14 +28,14 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "the machines of a dead worker stay in the list",
-    file: "packages/endpoints/src/endpoint-list.ts",
+    file: "packages/endpoints/src/judge.ts",
     from: "return passing.length > 0 ? passing :",
     to: "return passing.length > 0 ? started :",
-    test: "packages/endpoints/src/endpoint-list.test.ts",
+    test: "packages/endpoints/src/judge.test.ts",
   },
   {
     name: "a drained machine is the last resort",
-    file: "packages/endpoints/src/endpoint-list.ts",
+    file: "packages/endpoints/src/judge.ts",
     from: 'started.filter(({ reason }) => isLastResort(reason) || reason === "region-lost")',
     to: "started",
     test: "packages/endpoints/src/out.test.ts",

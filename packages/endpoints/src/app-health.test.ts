@@ -1,7 +1,7 @@
 /** Which machines count as passing, failing and silent. */
 import { expect, test } from "vitest";
 import { healthOf, isAllFailing } from "./app-health.js";
-import { defaultEndpointRules, listMachines, type MachineRow } from "./endpoint-list.js";
+import { defaultEndpointRules, listMachines, type MachineRow } from "./judge.js";
 import { tagsOf } from "./labels.js";
 import type { Out } from "./out.js";
 

@@ -1,5 +1,5 @@
 /** Counts an app's machines by their health, for metrics and warnings. */
-import type { ListedMachine } from "./endpoint-list.js";
+import type { ListedMachine } from "./judge.js";
 import { isFailing, isLastResort } from "./out.js";
 
 export const HEALTHS = ["passing", "failing", "silent"] as const;

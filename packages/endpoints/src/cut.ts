@@ -1,5 +1,5 @@
 /** Chooses the machines that stay in a list which is too long. It judges them first, so that a limit never hides all that serve. */
-import { type EndpointRules, type MachineRow, type RegionMachines, usefulnessOf } from "./endpoint-list.js";
+import { type EndpointRules, type MachineRow, type RegionMachines, usefulnessOf } from "./judge.js";
 import { tagsOf } from "./labels.js";
 
 interface Cut {

@@ -14,15 +14,12 @@ export {
   sourceOfCluster,
 } from "./cluster-leases.js";
 export { cutMachines } from "./cut.js";
+export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.js";
 export {
   type Contact,
   defaultEndpointRules,
   type DownWorkers,
-  type Endpoint,
   type EndpointRules,
-  endpointsByRank,
-  endpointsToUse,
-  isRanked,
   type ListedMachine,
   listMachines,
   machineIdOf,
@@ -31,7 +28,7 @@ export {
   reasonFor,
   whyOut,
   WORKER_COLUMN,
-} from "./endpoint-list.js";
+} from "./judge.js";
 export {
   changeBetween,
   type History,
@@ -45,7 +42,6 @@ export {
   FAILING_TAG,
   hasFailingTag,
   isReservedTag,
-  hasTags,
   metaOf,
   scalarsOf,
   tagsOf,
@@ -79,4 +75,4 @@ export {
   WHOLE_REGION,
 } from "./worker-orders.js";
 export { CONSUL_DOMAIN, type ConsulName, readConsulName } from "./consul-names.js";
-export { SHARE_TEXTS, type Shares, sharesOf } from "./shares.js";
+export { SHARE_TEXTS, type RegionShare, type SteeredRegion, sharesOf } from "./shares.js";

@@ -24,13 +24,6 @@ export function hasFailingTag(row: MachineRow): boolean {
   return typeof tags === "string" && tags.includes(FAILING_TAG) && allTagsOf(row).includes(FAILING_TAG);
 }
 
-/** `wanted` are in lower case. */
-export function hasTags(row: MachineRow, wanted: readonly string[]): boolean {
-  if (wanted.length === 0) return true;
-  const own = tagsOf(row).map((tag) => tag.toLowerCase());
-  return wanted.every((tag) => own.includes(tag));
-}
-
 /** From the column `weight`, or else from its tag. Anything but a positive number counts as none: only a drain takes all traffic away. */
 export function weightOf(row: MachineRow): number {
   const { tags } = row;

@@ -11,7 +11,7 @@
  * A note speaks for one life of one row, not for its id. Among the notes of a life, the highest number says which region counts. So a
  * reader finds the machine exactly once, even if it combines an old answer of one region with a new answer of another.
  */
-import type { DownWorkers, MachineRow, RegionMachines } from "./endpoint-list.js";
+import type { DownWorkers, MachineRow, RegionMachines } from "./judge.js";
 
 export interface MoveNote {
   /** Higher than that of every earlier move of this id. */

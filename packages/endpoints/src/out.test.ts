@@ -1,12 +1,6 @@
 /** Which machines are the last resort, and which are in no list. */
 import { expect, test } from "vitest";
-import {
-  defaultEndpointRules as rules,
-  endpointsToUse,
-  machineIdOf,
-  type RegionMachines,
-  whyOut,
-} from "./endpoint-list.js";
+import { defaultEndpointRules as rules, listMachines, machineIdOf, type RegionMachines, whyOut } from "./judge.js";
 import type { Out } from "./out.js";
 
 const row = { id: "w/file/a", worker: "w", state: "started", address: "10.0.0.1:80" };
@@ -14,7 +8,7 @@ const region = (out: Out, isDown = false): RegionMachines => {
   return { region: "iad", instances: [row], hosts: { worker: isDown ? { w: "dead" } : {} }, out };
 };
 const used = (...regions: RegionMachines[]): string[] =>
-  endpointsToUse(regions, rules).map(({ id, health }) => `${id} ${health}`);
+  listMachines(regions, rules).flatMap(({ id, health, isUsed }) => (isUsed ? `${id} ${health}` : []));
 
 test.each(["removed", "drained", "shut-down", "evicted", "left", "renamed"] as const)(
   "the only machine of an app is in no list if its worker is %s",

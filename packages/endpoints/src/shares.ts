@@ -1,11 +1,10 @@
 /**
- * Gives each machine its share of one caller's traffic. The DNS, xDS and `/endpoints` only encode the result.
+ * Gives each region its share of one caller's traffic.
  *
  * Regions get seats, and a region's passing machines divide its part of the seats by weight. The first region has a seat for each passing
  * machine. Further regions get seats only until the total reaches half of the machines that the caller would normally have.
  */
-import type { Contact, ListedMachine } from "./endpoint-list.js";
-import { hasTags, weightOf } from "./labels.js";
+import type { Contact, ListedMachine } from "./judge.js";
 import { isFailing, isLastResort, type Out } from "./out.js";
 
 /** A region as one caller sees it. */
@@ -19,6 +18,8 @@ export interface SteeredRegion {
   /** Regions that rank before it, although it is nearer. */
   readonly nearerThan: readonly string[];
   readonly out?: Out | undefined;
+  /** Those that the caller asks for. They must have been judged before tags select them: otherwise a silent former primary would be the last resort of its tag. */
+  readonly machines: readonly ListedMachine[];
 }
 
 export type ShareReason =
@@ -45,7 +46,7 @@ export const SHARE_TEXTS: Readonly<Record<ShareReason, string>> = {
 export interface RegionShare {
   readonly region: string;
   readonly passing: number;
-  /** The machines that are meant to serve: they pass, fail a check, or are silent. */
+  /** The addresses of the machines that are meant to serve: they pass, fail a check, or are silent. */
   readonly counted: number;
   readonly seats: number;
   /** From 0 to 1. */
@@ -53,72 +54,46 @@ export interface RegionShare {
   readonly reason: ShareReason;
 }
 
-export interface Shares {
-  /** In the order in which they were given. */
-  readonly regions: readonly RegionShare[];
-  /** Only machines with a share. These add up to 1. */
-  readonly machines: ReadonlyMap<ListedMachine, number>;
-  /** One region gets all, and the machines of each region weigh the same. The order of the regions then says everything. */
-  readonly isPlain: boolean;
-}
-
-export interface ShareOptions {
-  /** `endpoints.spill`. */
-  readonly spills: boolean;
-  /** In lower case. A machine needs all of them. */
-  readonly tags: readonly string[];
-}
-
 interface Tally extends SteeredRegion {
-  readonly used: readonly ListedMachine[];
+  readonly used: number;
   readonly passing: number;
   readonly counted: number;
 }
 
-/**
- * `regions` are in the order of their rank. `machines` must have been judged before tags select them: otherwise a silent former primary
- * would be the last resort of its tag.
- */
-export function sharesOf(
-  machines: readonly ListedMachine[],
-  regions: readonly SteeredRegion[],
-  { spills, tags }: ShareOptions,
-): Shares {
-  const byRegion = new Map(regions.map(({ region }): [string, ListedMachine[]] => [region, []]));
-  for (const machine of machines) if (hasTags(machine.row, tags)) byRegion.get(machine.region)?.push(machine);
-  const tallies = regions.map((region) => tallyOf(region, byRegion.get(region.region) ?? []));
+/** `regions` are in the order of their rank, and so is the result. `spills` is `endpoints.spill`. */
+export function sharesOf(regions: readonly SteeredRegion[], spills: boolean): RegionShare[] {
+  const tallies = regions.map(tallyOf);
   const seated = seat(tallies, spills);
   const total = [...seated.values()].reduce((sum, { seats }) => sum + seats, 0);
-  const shares = new Map<ListedMachine, number>();
-  let isPlain = seated.size <= 1;
-  const result = tallies.map((tally): RegionShare => {
-    const { region, passing, counted, used } = tally;
+  return tallies.map((tally) => {
+    const { region, passing, counted } = tally;
     const { seats, reason } = seated.get(tally) ?? { seats: 0, reason: whyUnseated(tally) };
-    const weights = used.map(({ row }) => weightOf(row));
-    const sum = weights.reduce((all, weight) => all + weight, 0);
-    isPlain &&= weights.every((weight) => weight === weights[0]);
-    const share = seats === 0 ? 0 : seats / total;
-    if (seats > 0) for (const [at, machine] of used.entries()) shares.set(machine, (share * (weights[at] ?? 0)) / sum);
-    return { region, passing, counted, seats, share, reason };
+    return { region, passing, counted, seats, share: seats === 0 ? 0 : seats / total, reason };
   });
-  return { regions: result, machines: shares, isPlain };
 }
 
-function tallyOf(region: SteeredRegion, machines: readonly ListedMachine[]): Tally {
-  const used = machines.filter(({ isUsed }) => isUsed);
+function tallyOf(region: SteeredRegion): Tally {
   const departed = new Set(region.out?.departed);
   const isCounted = ({ isStarted, check, reason, worker = "" }: ListedMachine): boolean =>
     (isStarted || isFailing(check)) &&
     (reason === undefined || reason === "region-lost" || (isLastResort(reason) && !departed.has(worker)));
-  const passing = used.filter(({ reason }) => reason === undefined).length;
-  return { ...region, used, passing, counted: machines.filter(isCounted).length };
+  const used = region.machines.filter(({ isUsed }) => isUsed);
+  const passing = addressesIn(used.filter(({ reason }) => reason === undefined));
+  return { ...region, used: used.length, passing, counted: addressesIn(region.machines.filter(isCounted)) };
+}
+
+/** A service that registers under a new id after each crash leaves failing rows with the address of a passing one. No capacity is lost by that. */
+function addressesIn(machines: readonly ListedMachine[]): number {
+  const portsByHost = new Map<string, Set<number | undefined>>();
+  for (const { host, port } of machines) portsByHost.set(host, (portsByHost.get(host) ?? new Set()).add(port));
+  return [...portsByHost.values()].reduce((sum, { size }) => sum + size, 0);
 }
 
 function seat(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<RegionShare, "seats" | "reason">> {
   const [first, ...further] = tallies.filter(({ passing, contact }) => passing > 0 && contact === undefined);
   if (first === undefined) {
-    const last = tallies.find(({ used }) => used.length > 0);
-    return new Map(last === undefined ? [] : [[last, { seats: last.used.length, reason: "last-resort" }]]);
+    const last = tallies.find(({ used }) => used > 0);
+    return new Map(last === undefined ? [] : [[last, { seats: last.used, reason: "last-resort" }]]);
   }
   const firstAt = tallies.indexOf(first);
   const usual = tallies.filter((it, at) => at <= firstAt || it.nearerThan.includes(first.region));

@@ -13,16 +13,13 @@ export { gradeOf, gradesOf, type RegionState } from "./grade.js";
 export {
   type Correction,
   correctionsOf,
-  endpointsIn,
   type InstanceRow,
   isWhole,
-  mergeAnswers,
   mergeRegions,
   type PlacedRegion,
   type Placement,
   type RegionAnswer,
   withAtMost,
-  withEndpoints,
 } from "./merge.js";
 export {
   type PageEnd,
@@ -49,5 +46,15 @@ export {
   type Token,
 } from "./plan.js";
 export { appNamed, AppNames, joinSpellings, relatedNames, type Spellings } from "./app-names.js";
-export { type Caller, steer, type Steering } from "./steer.js";
+export {
+  type CallerList,
+  callerList,
+  type Known,
+  machineShares,
+  mergeAnswers,
+  type Question,
+  type TooOld,
+  type Viewpoint,
+  withEndpoints,
+} from "./caller-list.js";
 export { Publishers } from "./publishers.js";

@@ -4,15 +4,7 @@
  * its age; other regions are not affected. `absent` requires an answer from every region that could have the app.
  */
 import type { Now } from "@patina/base";
-import {
-  type Contact,
-  cutMachines,
-  defaultEndpointRules,
-  type Endpoint,
-  type EndpointRules,
-  endpointsByRank,
-  type RegionMachines,
-} from "@patina/endpoints";
+import { type Contact, cutMachines, type Endpoint, type EndpointRules, type RegionMachines } from "@patina/endpoints";
 import type { PlacementClass } from "./fib.js";
 import type { Grade } from "./grade.js";
 import type { Ask, Missing, Plan } from "./plan.js";
@@ -26,6 +18,8 @@ type Circumstances = Pick<RegionMachines, "hosts" | "moves" | "out"> & {
   readonly leftOut?: number;
   /** The rows lack columns or long values. They are enough for endpoints. */
   readonly shortened?: true;
+  /** The region's age is that of these workers' writes. Its other machines are current. */
+  readonly lateWorkers?: readonly string[];
 };
 
 export type RegionAnswer =
@@ -89,22 +83,6 @@ export interface Placement {
   readonly endpoints?: readonly Endpoint[];
 }
 
-/** Adds the list of endpoints. */
-export function withEndpoints(placement: Placement, rules: EndpointRules = defaultEndpointRules): Placement {
-  const endpoints = placement.result === "unknown" ? undefined : endpointsIn(placement.regions, rules);
-  return endpoints === undefined ? placement : { ...placement, endpoints };
-}
-
-/** Undefined if there may be endpoints that no region has told. */
-export function endpointsIn(
-  regions: readonly PlacedRegion[],
-  rules: EndpointRules,
-  list = endpointsByRank,
-): readonly Endpoint[] | undefined {
-  const endpoints = list(regions, rules);
-  return endpoints.length === 0 && regions.some(({ source }) => source === "index") ? undefined : endpoints;
-}
-
 /** The index has a route that its region denies. It is sent back to the region's border, which repairs the index. */
 export interface Correction {
   readonly app: string;
@@ -116,11 +94,6 @@ const SHORTENED = "its rows are too large to be told whole";
 const BEHIND = "its agents are still catching up";
 
 type Part = { readonly placed?: PlacedRegion; readonly missing?: Missing };
-
-/** Merges the answers in any order. Answers of regions that were not asked are ignored. */
-export function mergeAnswers(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
-  return withEndpoints(mergeRegions(plan, answers, now), plan.endpointRules);
-}
 
 /** Whether the region has told all its machines, and all of each. */
 export function isWhole({ leftOut, shortened }: PlacedRegion): boolean {
@@ -134,7 +107,7 @@ export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRul
   return instances === placed.instances ? placed : { ...placed, instances, leftOut };
 }
 
-/** Like `mergeAnswers`, without the list of endpoints. */
+/** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
   const answered = firstByRegion(answers);
   const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
@@ -189,9 +162,15 @@ function partOf(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedM
   return { placed: { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` } };
 }
 
-function circumstancesOf({ hosts, moves, out, leftOut = 0, shortened }: Circumstances): Circumstances {
+function circumstancesOf({ hosts, moves, out, leftOut = 0, shortened, lateWorkers }: Circumstances): Circumstances {
   const cuts = { ...(leftOut > 0 && { leftOut }), ...(shortened && { shortened }) };
-  return { ...(hosts && { hosts }), ...(moves && { moves }), ...(out && { out }), ...cuts };
+  return {
+    ...(hosts && { hosts }),
+    ...(moves && { moves }),
+    ...(out && { out }),
+    ...(lateWorkers && { lateWorkers }),
+    ...cuts,
+  };
 }
 
 function contactOf(

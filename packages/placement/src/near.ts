@@ -38,19 +38,12 @@ interface Ranked {
   readonly region: string;
   readonly source?: string;
   readonly contact?: Contact | undefined;
-  readonly grade: string;
   readonly class?: string | undefined;
 }
 
 /** What counts before the distance, the gravest flaw first. The lowest rank is the best. */
-export function rankOf({ source, contact, grade, class: cls }: Ranked): number {
-  const flaws = [
-    source === "index",
-    contact === "lost",
-    grade === "expired",
-    cls === "standby",
-    contact === "returning",
-  ];
+export function rankOf({ source, contact, class: cls }: Ranked): number {
+  const flaws = [source === "index", contact === "lost", cls === "standby", contact === "returning"];
   return flaws.reduce((rank, hasFlaw) => 2 * rank + Number(hasFlaw), 0);
 }
 

@@ -70,6 +70,8 @@ export interface Missing {
 
 export interface Plan {
   readonly app: string;
+  /** The only regions that the caller asks for. */
+  readonly regions: readonly string[] | undefined;
   /** In order of preference. */
   readonly asks: readonly Ask[];
   /** Asked only if none of `asks` has the app. */
@@ -114,6 +116,7 @@ export function planResolve(
   const probes = divide(order(view, app, isWaiting ? [] : doubtful, options.near), config.probesMax);
   return {
     app,
+    regions: options.regions,
     asks: asks.length > 0 ? asks : probes.asks,
     fallback: asks.length > 0 ? probes.asks : [],
     unasked: unasked.filter(({ ask }) => ask.reason === "index"),
@@ -195,9 +198,10 @@ function divide(ordered: readonly Ask[], asksMax: number): Pick<Plan, "asks" | "
   return { asks, unasked: [...overLimit, ...silent.map((ask) => ({ ask, note: "not asked: no address known" }))] };
 }
 
-const GRADE_RANKS: Readonly<Record<Ask["grade"], number>> = { fresh: 0, stale: 1, expired: 2 };
-
-/** Sorts by rank, distance, freshness and speed; then differently for each app, but always the same way. */
+/**
+ * Sorts by rank, distance and speed; then differently for each app, but always the same way. A heartbeat's age has no say: after a
+ * router's restart the first heartbeat to arrive would win, and `contact` says whether a region answers.
+ */
 function order(view: RouterView, app: string, asks: readonly Ask[], near: Near | undefined): Ask[] {
   const locationOf = (region: string): Location | undefined => view.regions.get(region)?.location;
   const turns = new Map(
@@ -209,13 +213,12 @@ function order(view: RouterView, app: string, asks: readonly Ask[], near: Near |
   const keyOf = (ask: Ask): readonly number[] => [
     rankOf(ask),
     distanceTo(ask.region, near, locationOf),
-    GRADE_RANKS[ask.grade],
     rttRank(view.rttMs?.(ask.region)),
     turns.get(ask.region) ?? 0,
   ];
   const keyed = asks.map((ask) => ({ ask, key: keyOf(ask) }));
-  // Rank and freshness say how a region is, and not where.
-  const placeOf = (key: readonly number[]): number[] => key.filter((_, at) => at !== 0 && at !== 2);
+  // The rank says how a region is, and not where.
+  const placeOf = (key: readonly number[]): number[] => key.slice(1);
   return keyed
     .sort((a, b) => compareKeys(a.key, b.key))
     .map(({ ask, key }, at) => {

@@ -4,7 +4,8 @@ import { describe, expect, test } from "vitest";
 import { defaultRouterConfig, testRouterConfig } from "./config.js";
 import { Fib, type PlacementClass } from "./fib.js";
 import type { RegionState } from "./grade.js";
-import { correctionsOf, mergeAnswers, type Placement, type RegionAnswer } from "./merge.js";
+import { mergeAnswers } from "./caller-list.js";
+import { correctionsOf, type Placement, type RegionAnswer } from "./merge.js";
 import { type Plan, planResolve, type ResolveOptions, type RouterView } from "./plan.js";
 
 const NOW = { monotonicMs: 1_000, wallMs: 1_700_000_000_000 };
@@ -44,13 +45,16 @@ const notHere = (region: string, generation = 1): RegionAnswer => ({ region, out
 const unreachable = (region: string): RegionAnswer => ({ region, outcome: "unreachable", reason: "timed out" });
 
 describe("a plan", () => {
-  test("asks serving before standby, near before far, and fresh before stale regions; expired ones come last", () => {
+  test("asks serving before standby regions and near before far ones, whichever heartbeat has arrived", () => {
     const world: World = {
       regions: { a: "expired", b: "stale", c: "fresh", d: "stale", e: "fresh" },
       routes: { a: "serving", b: "serving", c: "serving", d: "serving", e: "standby" },
     };
-    const order = regionsOf(plan(world, { near: "d" }).asks);
-    expect(order).toEqual(["d", "c", "b", "e", "a"]);
+    const fresh = { ...world, regions: { a: "fresh", b: "fresh", c: "fresh", d: "fresh", e: "fresh" } } as const;
+    for (const options of [{}, { near: "a" }, { near: "d" }])
+      expect(regionsOf(plan(world, options).asks)).toEqual(regionsOf(plan(fresh, options).asks));
+    const order = regionsOf(plan(world, { near: "a" }).asks);
+    expect([order[0], order.at(-1)]).toEqual(["a", "e"]);
   });
 
   test("spreads apps over equal regions, always the same way for each app", () => {
@@ -98,7 +102,7 @@ describe("an answer", () => {
   const both: World = { regions: { a: "fresh", b: "stale" }, routes: { a: "serving", b: "serving" } };
 
   test("of a region is live and has its instances", () => {
-    expect(mergeAnswers(plan(both), [here("b"), here("a")], NOW)).toEqual({
+    expect(mergeAnswers(plan(both, { near: "a" }), [here("b"), here("a")], NOW)).toEqual({
       app: "web",
       result: "found",
       complete: true,

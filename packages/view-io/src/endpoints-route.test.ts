@@ -104,6 +104,21 @@ test("an absent app is 404, and one without a word of its region 503, with no li
   });
 });
 
+test("max_age leaves out a late worker's machines, but a silent region's age is that of all its workers", async () => {
+  const machines = [{ ...machine("a", "primary"), worker: "late" }, machine("bb")];
+  region.place("web", machines, { age_ms: 60_000, late_workers: ["late"] });
+  // The second answer is a prepared one.
+  for (const strict of [await get("web/endpoints?max_age=30"), await get("web/endpoints?max_age=30")]) {
+    const { ageMs, ...list } = API.getEndpoints.answer().parse(await strict.json());
+    expect(list).toMatchObject({ complete: false, endpoints: [{ id: "bb" }], missing: [{ region: "iad" }] });
+    expect(ageMs).toBeLessThanOrEqual(30_000);
+  }
+  expect([await idsOf(""), await idsOf("?max_age=600")]).toEqual(Array(2).fill(["a", "bb"]));
+  expect((await get("web/endpoints?max_age=30&tag=primary")).status).toBe(503);
+  await region.server.close();
+  await vi.waitFor(async () => expect((await get("web/endpoints?max_age=30")).status).toBe(503), 20_000);
+});
+
 test.each(["tags=blue", "nearest=0", "nearest=x", "max_age=-1", "near=91,0"])(
   "%s is refused with a remedy",
   async (query) => {

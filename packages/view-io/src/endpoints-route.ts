@@ -4,35 +4,36 @@
  */
 import { createHash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
+import { isDeepStrictEqual } from "node:util";
 import { type DirectAnswer, type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
-import { endpointsToUse } from "@patina/endpoints";
+import { type CallerList, callerList, type TooOld, type Viewpoint } from "@patina/placement";
 import { monotonicMs } from "@patina/system";
 import type { Seen, View } from "@patina/view";
 import type { Hono } from "hono";
 import { LRUCache } from "lru-cache";
-import {
-  type EndpointList,
-  endpointList,
-  type EndpointsQuery,
-  endpointsQuery,
-  type ListParts,
-} from "./endpoint-list.js";
+import { type ListQuery, listQuery } from "./list-question.js";
 import { PLACEMENT_STATUS } from "./resolve-options.js";
 import { settled } from "./settled.js";
 import { addSharesRoute } from "./shares-route.js";
 
-export interface EndpointsParts extends Omit<ListParts, "places"> {
+export interface EndpointsParts extends Omit<Viewpoint, "places"> {
+  /** Differs between agents, so that they choose different machines as the nearest. */
+  readonly seed: string;
   readonly view: View;
-  readonly onAnswered?: (result: EndpointList["result"]) => void;
+  readonly onAnswered?: (result: CallerList["result"]) => void;
 }
 
 interface Prepared {
   readonly seen: Seen;
   readonly app: string;
-  readonly result: EndpointList["result"];
-  readonly maxAgeMs: number;
+  readonly result: CallerList["result"];
+  readonly query: ListQuery;
+  /** What the list leaves out for its age. */
+  readonly tooOld: readonly TooOld[];
+  /** The regions whose age counts, and those of them whose late workers do not. */
   readonly regions: readonly string[] | undefined;
+  readonly withoutLate: readonly string[];
   /** The text up to the age, which comes last. */
   readonly head: string;
   readonly headBytes: number;
@@ -47,7 +48,7 @@ const AGE_HEADER = "Patina-Age-Ms";
 
 /** Returns the direct route. */
 export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute {
-  const { view, onAnswered } = parts;
+  const { onAnswered } = parts;
   const byUrl = new LRUCache<string, Prepared>({
     maxSize: PREPARED_BYTES_MAX,
     sizeCalculation: ({ headBytes }, url) => headBytes + url.length + ENTRY_BYTES,
@@ -55,14 +56,13 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
   addSharesRoute(app, parts);
   serve(app, API.getEndpoints, async (c) => {
     const { pathname, search, searchParams } = new URL(c.req.url);
-    const query = endpointsQuery(searchParams);
+    const query = listQuery(searchParams);
     const seen = await seenFor(parts, c.req.param("app"), query);
-    const { list, regions } = listWithin(seen, query, { ...parts, places: view.regions });
-    const prepared = prepare(seen, list, { ...query, regions });
+    const prepared = prepare(seen, query, parts);
     // Any number of unknown names would otherwise displace the texts of apps.
-    if (list.result === "found") byUrl.set(pathname + search, prepared);
+    if (prepared.result === "found") byUrl.set(pathname + search, prepared);
     const { status, json, headers = [] } = answerOf(prepared, monotonicMs(), c.req.header("if-none-match"));
-    onAnswered?.(status === PLACEMENT_STATUS.unknown ? "unknown" : list.result);
+    onAnswered?.(status === PLACEMENT_STATUS.unknown ? "unknown" : prepared.result);
     const named = headers.flatMap((name, at): [string, string][] =>
       at % 2 === 0 ? [[name, headers[at + 1] ?? ""]] : [],
     );
@@ -75,7 +75,7 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     const prepared = byUrl.get(url);
     if (prepared === undefined) return undefined;
     const nowMs = monotonicMs();
-    if (!prepared.seen.isCurrent(nowMs)) return void byUrl.delete(url);
+    if (!prepared.seen.isCurrent(nowMs) || leavesOutTooMuch(prepared, nowMs)) return void byUrl.delete(url);
     const answer = answerOf(prepared, nowMs, ifNoneMatch(request));
     // The list has become too old, but some of its regions may still be young enough.
     if (answer.status === PLACEMENT_STATUS.unknown) return undefined;
@@ -88,68 +88,58 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
 async function seenFor(
   { view, ownRegion, rules }: EndpointsParts,
   app: string,
-  { regions, tags }: EndpointsQuery,
+  { regions, tags }: ListQuery,
 ): Promise<Seen> {
   const own = regions?.every((region) => region === ownRegion) === true ? await settled(view, app, "own") : undefined;
-  const passes = ({ placement }: Seen): boolean =>
-    endpointsToUse(placement.regions, rules).some(({ health }) => health === "passing");
+  const passes = (seen: Seen): boolean => callerList(seen, {}, { rules }).regions.some(({ passing }) => passing > 0);
   return own?.placement.result === "found" && (tags.length === 0 || passes(own))
     ? own
     : settled(view, app, "endpoints");
 }
 
-/** Leaves out regions that are older than `max_age`, if another has a passing machine. `regions` are those whose age counts. */
-function listWithin(
-  seen: Seen,
-  query: EndpointsQuery,
-  parts: ListParts,
-): { list: EndpointList } & Pick<Prepared, "regions"> {
-  const [{ placement }, nowMs] = [seen, monotonicMs()];
-  const wanted = query.regions ?? placement.regions.map(({ region }) => region);
-  const old = wanted.filter((region) => seen.ageMs(nowMs, [region]) > query.maxAgeMs);
-  if (old.length > 0) {
-    const regions = placement.regions.map((it) => (old.includes(it.region) ? { ...it, instances: [] } : it));
-    const unnamed = old.filter((region) => !placement.missing.some((it) => it.region === region));
-    const missing = [
-      ...placement.missing,
-      ...unnamed.map((region) => ({ region, reason: "its machines are older than max_age" })),
-    ];
-    const list = endpointList({ ...placement, regions, missing, complete: false }, query, parts);
-    if (list.endpoints?.some(({ health }) => health === "passing") === true)
-      return { list, regions: wanted.filter((region) => !old.includes(region)) };
-  }
-  const list = endpointList(placement, query, parts);
-  const listed = [...new Set(list.endpoints?.map(({ region }) => region))];
-  return { list, regions: query.nearest !== undefined && listed.length > 0 ? listed : query.regions };
-}
-
-function prepare(seen: Seen, list: EndpointList, { maxAgeMs, regions }: EndpointsQuery): Prepared {
+function prepare(seen: Seen, query: ListQuery, { view, rules, ownRegion, seed }: EndpointsParts): Prepared {
+  const tooOld = seen.tooOld(monotonicMs(), query.maxAgeMs, query.regions);
+  const nearest = query.nearest === undefined ? undefined : { count: query.nearest, seed };
+  const list = callerList(seen, { ...query, nearest, tooOld }, { rules, ownRegion, places: view.regions });
+  const { app, result, complete, endpoints, missing } = list;
+  const body = JSON.stringify({ app, result, complete, endpoints, ...(missing.length > 0 && { missing }) });
   // Joined, since a string that is made of parts keeps them all.
-  const head = [JSON.stringify(list).slice(0, -1), ',"ageMs":'].join("");
+  const head = [body.slice(0, -1), ',"ageMs":'].join("");
   // Weak, since the age differs. Equal lists have equal tags at every agent, whatever the reasons for missing regions.
   const hash = createHash("sha1")
-    .update(JSON.stringify([list.complete, list.endpoints]))
+    .update(JSON.stringify([complete, endpoints]))
     .digest("base64url");
-  return {
-    seen,
-    app: list.app,
-    result: list.result,
-    maxAgeMs,
-    regions,
-    head,
-    headBytes: Buffer.byteLength(head),
-    etag: `W/"${hash}"`,
-  };
+  const texts = { head, headBytes: Buffer.byteLength(head), etag: `W/"${hash}"` };
+  return { seen, app, result, query, tooOld, ...ageingOf(list, query, tooOld), ...texts };
+}
+
+/** A list is as old as the parts that it is made of. A refusal states the age of all that was asked for. */
+function ageingOf(
+  { endpoints, regions }: CallerList,
+  query: ListQuery,
+  tooOld: readonly TooOld[],
+): Pick<Prepared, "regions" | "withoutLate"> {
+  if (endpoints === undefined || endpoints.length === 0) return { regions: query.regions, withoutLate: [] };
+  const withoutLate = tooOld.map(({ region }) => region);
+  if (query.nearest !== undefined) return { regions: [...new Set(endpoints.map(({ region }) => region))], withoutLate };
+  const isListed = (name: string): boolean => !tooOld.some((it) => it.region === name && it.workers === undefined);
+  const listed = tooOld.length === 0 ? query.regions : regions.map(({ region }) => region).filter(isListed);
+  return { regions: listed, withoutLate };
+}
+
+/** A link that was slow for a moment becomes young again without any change of the app. */
+function leavesOutTooMuch({ seen, query, tooOld }: Prepared, nowMs: number): boolean {
+  return tooOld.length > 0 && !isDeepStrictEqual(tooOld, seen.tooOld(nowMs, query.maxAgeMs, query.regions));
 }
 
 function answerOf(
-  { seen, app, result, maxAgeMs, regions, head, headBytes, etag }: Prepared,
+  { seen, app, result, query, regions, withoutLate, head, headBytes, etag }: Prepared,
   nowMs: number,
   known: string | undefined,
 ): DirectAnswer {
-  const ageMs = seen.ageMs(nowMs, regions);
+  const ageMs = seen.ageMs(nowMs, regions, withoutLate);
   const age = String(ageMs);
-  if (ageMs > maxAgeMs && result !== "unknown") {
+  if (ageMs > query.maxAgeMs && result !== "unknown") {
     const missing = [{ region: "(some)", reason: `the list is ${age} ms old, which is more than max_age` }];
     const json = JSON.stringify({ app, result: "unknown", complete: false, missing, ageMs });
     return { status: PLACEMENT_STATUS.unknown, json, bytes: Buffer.byteLength(json) };

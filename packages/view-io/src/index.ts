@@ -1,5 +1,4 @@
 /** Connects a view to the world, in both tiers: its links over WebSockets, and the routes that format it. */
-export { endpointList } from "./endpoint-list.js";
 export { addEndpointsRoute } from "./endpoints-route.js";
 export { requestAny } from "./links/any-agent.js";
 export { connectToRegions, connectToRouters } from "./links/connect.js";

@@ -1,11 +1,11 @@
 /** Serves `GET /v1/apps/:app/shares`: how this agent divides a caller's traffic, and why. */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
-import { SHARE_TEXTS, weightOf } from "@patina/endpoints";
-import { steer } from "@patina/placement";
+import { SHARE_TEXTS, WEIGHTS } from "@patina/endpoints";
+import { callerList, machineShares, type Viewpoint } from "@patina/placement";
 import type { View } from "@patina/view";
 import type { Hono } from "hono";
-import { endpointsQuery, type ListParts } from "./endpoint-list.js";
+import { listQuery } from "./list-question.js";
 import { settled } from "./settled.js";
 
 const NAMED_MAX = 100;
@@ -13,20 +13,29 @@ const NONE_TAGGED = "none of its passing machines has this tag";
 
 export function addSharesRoute(
   app: Hono,
-  { view, rules, ownRegion }: Pick<ListParts, "rules" | "ownRegion"> & { readonly view: View },
+  { view, rules, ownRegion }: Pick<Viewpoint, "rules" | "ownRegion"> & { readonly view: View },
 ): void {
   serve(app, API.getShares, async (c) => {
-    const { near = ownRegion, tags } = endpointsQuery(new URL(c.req.url).searchParams, ["near", "tag"]);
-    const { placement } = await settled(view, c.req.param("app"), "endpoints");
-    const { regions, machines } = steer(placement, { near, tags, places: view.regions, rules });
-    const all = [...machines].map(([{ id, region, row }, share]) => ({ id, region, weight: weightOf(row), share }));
+    const { near, tags } = listQuery(new URL(c.req.url).searchParams, ["near", "tag"]);
+    const seen = await settled(view, c.req.param("app"), "endpoints");
+    const {
+      app: name,
+      result,
+      complete,
+      regions,
+    } = callerList(seen, { near, tags }, { rules, ownRegion, places: view.regions });
+    const all = regions
+      .flatMap((it) => (it.seats > 0 ? machineShares(it) : []))
+      .map(({ id, region, weight = WEIGHTS.usual, share }) => ({ id, region, weight, share }));
     const oneOfEach = new Map(all.map((it) => [`${it.region} ${it.weight}`, it]));
     const texts = tags.length === 0 ? SHARE_TEXTS : { ...SHARE_TEXTS, "none-passes": NONE_TAGGED };
     return {
-      app: placement.app,
-      result: placement.result,
-      complete: placement.complete,
-      regions: regions.map(({ reason, ...counts }) => ({ ...counts, why: texts[reason] })),
+      app: name,
+      result,
+      complete,
+      regions: regions.map(({ region, passing, counted, seats, share, reason }) => {
+        return { region, passing, counted, seats, share, why: texts[reason] };
+      }),
       machines: [...new Set([...oneOfEach.values(), ...all])].slice(0, NAMED_MAX),
     };
   });

@@ -1,5 +1,5 @@
 /** One app that the view follows for one need: its present `Seen`, and who waits for its changes. */
-import { withEndpoints } from "@patina/placement";
+import { callerList } from "@patina/placement";
 import { type Composed, type Keeper, type Need, Seen, type ViewSource } from "./seen.js";
 import { machineCount } from "./wire/parts.js";
 
@@ -64,8 +64,8 @@ export class Entry implements Keeper {
     // Texts also depend on where the regions lie.
     const outdated = this.#regions === source.regions ? this.#outdated : undefined;
     this.#regions = source.regions;
-    const isServing = ({ placement }: Composed): boolean =>
-      this.#hasSettled && (withEndpoints(placement, source.rules).endpoints?.length ?? 0) > 0;
+    const isServing = (known: Composed): boolean =>
+      this.#hasSettled && (callerList(known, {}, { rules: source.rules }).endpoints?.length ?? 0) > 0;
     const present = composed.isPending && isServing(composed) ? { ...composed, isPending: false } : composed;
     this.#outdated = undefined;
     this.#hasSettled ||= !present.isPending;

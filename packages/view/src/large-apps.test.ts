@@ -56,7 +56,9 @@ describe.each([100, 10_000])("in an app of %i machines", (count) => {
   test("one changed address sends less than 1 kB on each link", async () => {
     const cost = await costOf(() => fleet.put("syd", "large", changed(rows, 57, { address: "10.9.9.9:80" })));
     expect(cost.map((chars) => chars > 0 && chars < 1000)).toEqual([true, true]);
-    expect(worker.peek("large", "endpoints").endpoints()?.[57]).toMatchObject({ host: "10.9.9.9" });
+    expect(worker.peek("large", "endpoints").endpoints()).toContainEqual(
+      expect.objectContaining({ id: "machine-57", host: "10.9.9.9" }),
+    );
   });
 
   test("another column sends nothing, until somebody reads the rows", async () => {
@@ -194,7 +196,9 @@ test("workers that come while an app changes share its pieces, and end at its pr
   for (const [n, view] of workers.entries()) {
     fleet.put("syd", "large", (rows = changed(rows, n, { address: `10.9.9.${n}:80` })));
     await fleet.clock.run(100);
-    expect((await fleet.seen(view, "large", "endpoints")).endpoints()?.[n]).toMatchObject({ host: `10.9.9.${n}` });
+    expect((await fleet.seen(view, "large", "endpoints")).endpoints()).toContainEqual(
+      expect.objectContaining({ id: `machine-${n}`, host: `10.9.9.${n}` }),
+    );
   }
   const firstPieces = sentBy("router-1").filter((line) => line.includes('{\\"app\\":\\"large\\"'));
   expect([firstPieces.length, new Set(firstPieces).size]).toEqual([10, 2]);

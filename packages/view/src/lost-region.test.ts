@@ -1,9 +1,8 @@
 /** When a region counts as lost, and where its machines stand then. The worker is in `fra`, which is nearer to `iad` than to `syd`. */
 import { must } from "@patina/base";
-import { withEndpoints } from "@patina/placement";
 import { beforeEach, expect, test } from "vitest";
 import type { Router } from "./router/router.js";
-import { type RegionAgent, SmallFleet } from "./testing/small-fleet.js";
+import { listed, type RegionAgent, SmallFleet } from "./testing/small-fleet.js";
 import type { Seen } from "./seen.js";
 import type { View } from "./view.js";
 
@@ -33,7 +32,7 @@ beforeEach(async () => {
 });
 
 const listOf = ({ placement }: Pick<Seen, "placement">) =>
-  withEndpoints(placement).endpoints?.map((it) => `${it.id} ${it.health}`);
+  listed({ placement }).endpoints?.map((it) => `${it.id} ${it.health}`);
 
 async function after(seconds: number, app = "web"): Promise<string[] | undefined> {
   await fleet.clock.run(seconds * 1000);

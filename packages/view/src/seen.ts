@@ -1,6 +1,6 @@
 /** An app as the view has it at one moment, and what a view needs of its source to make that. */
 import type { Endpoint, EndpointRules } from "@patina/endpoints";
-import { type Location, type Placement, type Spellings, withEndpoints } from "@patina/placement";
+import { callerList, type Location, type Placement, type Spellings, type TooOld } from "@patina/placement";
 import type { Columns } from "./wire/parts.js";
 import { patchOf } from "./wire/patch.js";
 
@@ -21,8 +21,8 @@ export interface Composed {
   readonly names: Spellings | undefined;
   /** When it changes by time alone. */
   readonly expiresAtMs: number;
-  /** How old its oldest part may be by now, of all regions or of these. */
-  readonly ageMs: (nowMs: number, regions?: readonly string[]) => number;
+  /** How old its oldest part may be by now, of all regions or of these. The late workers of the regions in `withoutLate` do not count. */
+  readonly ageMs: (nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]) => number;
 }
 
 /** A router's regions, or a worker's own region and its routers. */
@@ -77,9 +77,21 @@ export class Seen implements Composed {
     this.madeMs = madeMs;
   }
 
-  ageMs(nowMs: number, regions?: readonly string[]): number {
-    const ageMs = this.#ageMs(nowMs, regions);
+  ageMs(nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]): number {
+    const ageMs = this.#ageMs(nowMs, regions, withoutLate);
     return this.#currentAtMs === undefined ? ageMs : Math.max(ageMs, Math.ceil(nowMs - this.#currentAtMs));
+  }
+
+  /** What is older than `maxAgeMs`, in all regions or in these: a region's late workers if the rest is young enough, or else all of it. */
+  tooOld(nowMs: number, maxAgeMs: number, wanted?: readonly string[]): TooOld[] {
+    const { regions, missing } = this.placement;
+    return regions.flatMap(({ region, source, lateWorkers: workers }): TooOld[] => {
+      if (wanted?.includes(region) === false || this.ageMs(nowMs, [region]) <= maxAgeMs) return [];
+      // A region that is silent, or whose agent is stale, is old as a whole, whichever workers it has named before.
+      const isHeard = source === "region" && !missing.some((it) => it.region === region);
+      const isRestYoung = isHeard && workers !== undefined && this.ageMs(nowMs, [region], [region]) <= maxAgeMs;
+      return [isRestYoung ? { region, workers } : { region }];
+    });
   }
 
   /** The app has changed, and this state may still be given for a moment. */
@@ -89,7 +101,7 @@ export class Seen implements Composed {
 
   /** As in a placement. It judges every machine, so it is not made for each change. */
   endpoints(): readonly Endpoint[] | undefined {
-    return withEndpoints(this.placement, this.#rules).endpoints;
+    return callerList(this, {}, { rules: this.#rules }).endpoints;
   }
 
   /** Whether `View.poll` would give it now. The call counts as a question, so the app stays followed. */

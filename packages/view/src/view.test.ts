@@ -1,7 +1,6 @@
 /** What views follow and drop, and what a worker answers without routers. */
-import { withEndpoints } from "@patina/placement";
 import { beforeEach, expect, test } from "vitest";
-import { idsOf, SmallFleet } from "./testing/small-fleet.js";
+import { listed, idsOf, SmallFleet } from "./testing/small-fleet.js";
 
 const HOUR_MS = 3_600_000;
 let fleet: SmallFleet;
@@ -53,7 +52,7 @@ test.each(["down", "frozen"] as const)(
     expect([worker.peek("far").placement.result, idsOf(worker.peek("web"))]).toEqual(["unknown", ["j"]]);
     fleet.set("running", "router-1");
     await fleet.clock.run(5000);
-    expect(withEndpoints((await fleet.seen(worker, "far")).placement)).toMatchObject({
+    expect(listed(await fleet.seen(worker, "far"))).toMatchObject({
       complete: true,
       endpoints: [{ id: "x" }],
     });
@@ -77,12 +76,12 @@ test("a router that cannot reach a region, or has no map yet, takes no machines 
   await fleet.seen(worker, "far");
   fleet.set("down", "router-1", "fra-1");
   await fleet.clock.run(60_000);
-  expect(withEndpoints(worker.peek("far").placement)).toMatchObject({
+  expect(listed(worker.peek("far"))).toMatchObject({
     regions: [{ source: "kept" }],
     endpoints: [{ id: "x" }],
   });
   await fleet.clock.run(550_000);
-  expect(withEndpoints(worker.peek("far").placement)).toMatchObject({
+  expect(listed(worker.peek("far"))).toMatchObject({
     regions: [{ contact: "lost" }],
     endpoints: [{ id: "x" }],
   });
@@ -96,7 +95,7 @@ test("a router that cannot reach a region, or has no map yet, takes no machines 
   fleet.addRouter();
   await fleet.clock.run(10_000);
   expect(fleet.served.get("router-3")?.sent.join()).toContain('"blind":true');
-  expect(withEndpoints(worker.peek("far").placement)).toMatchObject({ complete: false, endpoints: [{ id: "x" }] });
+  expect(listed(worker.peek("far"))).toMatchObject({ complete: false, endpoints: [{ id: "x" }] });
 });
 
 test("an app that has ended while the worker had no router is absent afterwards", async () => {

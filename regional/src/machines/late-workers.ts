@@ -32,12 +32,11 @@ export class LateWorkers {
     return [...new Set([...before.keys(), ...late.keys()])].filter((it) => before.get(it) !== late.get(it));
   }
 
-  /** `columns` name the machines' workers. */
-  ageMsOf(machines: readonly MachineRow[], columns: readonly string[]): number {
-    if (this.#late.size === 0) return 0;
-    let oldestMs = Infinity;
-    for (const row of machines)
-      for (const column of columns) oldestMs = Math.min(oldestMs, this.#late.get(String(row[column])) ?? Infinity);
-    return oldestMs === Infinity ? 0 : msSince(oldestMs);
+  /** The late ones among the machines' workers, which `columns` name, and the age of the latest. */
+  of(machines: readonly MachineRow[], columns: readonly string[]): { workers: string[]; ageMs: number } {
+    const workers = [...this.#late.keys()]
+      .filter((worker) => machines.some((row) => columns.some((column) => String(row[column]) === worker)))
+      .sort();
+    return { workers, ageMs: Math.max(0, ...workers.map((worker) => msSince(this.#late.get(worker)))) };
   }
 }

@@ -2,7 +2,7 @@
 import { FRESH } from "@patina/daemon/testing";
 import type { AgentEvent } from "@patina/replication";
 import { must, type RowWrite, Rng, type SqlValue } from "@patina/base";
-import { defaultEndpointRules as rules, endpointsToUse, type MachineRow, type Out } from "@patina/endpoints";
+import { defaultEndpointRules as rules, listMachines, type MachineRow, type Out } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
 import type { RegionPart } from "@patina/view";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -62,7 +62,8 @@ function put(
 }
 
 const partOf = (app: string, from = parts): RegionPart => must(from.replyOf(app).part, "a part");
-const endpointsOf = (part: RegionPart) => endpointsToUse([{ ...part, region: "iad", instances: part.machines }], rules);
+const endpointsOf = (part: RegionPart) =>
+  listMachines([{ ...part, region: "iad", instances: part.machines }], rules).filter(({ isUsed }) => isUsed);
 
 test("one changed address reads as many rows at 10,000 machines as at 100, and keeps the others", () => {
   const counts = [100, 10_000].map((count) => {

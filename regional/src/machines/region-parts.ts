@@ -91,13 +91,19 @@ export class RegionParts {
 
   /** More than 0 while the agent has not caught up with its region, or with a worker of these machines. */
   ageMsOf(machines: readonly MachineRow[]): number {
-    const { daemon } = this.#inputs;
-    this.hasSynced(); // The first call begins the regular looks, which find the late workers.
-    return Math.max(ageMsOf(daemon), this.#late.ageMsOf(machines, workerColumns(daemon.store)));
+    return this.#ageOf(machines).age_ms ?? 0;
   }
 
   close(): void {
     this.#stopLooking?.();
+  }
+
+  #ageOf(machines: readonly MachineRow[]): Pick<RegionPart, "age_ms" | "late_workers"> {
+    const { daemon } = this.#inputs;
+    this.hasSynced(); // The first call begins the regular looks, which find the late workers.
+    const [behindMs, late] = [ageMsOf(daemon), this.#late.of(machines, workerColumns(daemon.store))];
+    if (behindMs > 0) return { age_ms: Math.max(behindMs, late.ageMs) };
+    return late.ageMs > 0 ? { age_ms: late.ageMs, late_workers: late.workers } : {};
   }
 
   #onRows(rows: readonly ChangedRow[]): void {
@@ -131,7 +137,7 @@ export class RegionParts {
     const { machines: all, leftOut: unread, isShortened } = this.#rows.listed(app);
     const vouched = vouching.about(all, workerColumns(store));
     const machines = cutMachines({ instances: all, ...vouched }, defaultViewConfig.appMachinesMax, rules);
-    const [leftOut, ageMs, moves] = [unread + all.length - machines.length, this.ageMsOf(all), movesOf(store, app)];
+    const [leftOut, moves] = [unread + all.length - machines.length, movesOf(store, app)];
     if (leftOut > 0) this.#oversized.set(app, `${leftOut} machines are left out`);
     else if (isShortened) this.#oversized.set(app, "its rows lack their long values");
     else this.#oversized.delete(app);
@@ -139,7 +145,7 @@ export class RegionParts {
       ...(Object.keys(moves).length > 0 && { moves }),
       ...(leftOut > 0 && { left_out: leftOut }),
       ...(isShortened && { shortened: true as const }),
-      ...(ageMs > 0 && { age_ms: ageMs }),
+      ...this.#ageOf(all),
     };
     return { app, part: { generation, class: placement.class, machines, ...vouched, ...more } };
   }

@@ -12,6 +12,7 @@ import {
   nearestFirst,
   type PlacedRegion,
   type Placement,
+  type Question,
   type ResolveOptions,
   withAtMost,
   withEndpoints,
@@ -95,7 +96,7 @@ export class PlacementFinder {
     });
     if (regions.length === 0) return answer;
     const { endpoints: _beforeAmending, ...rest } = answer;
-    return { ...rest, ...this.#placement(app, this.#inOrder(regions, options.near), answer) };
+    return { ...rest, ...this.#placement(app, regions, answer, options) };
   }
 
   /** Machines without addresses are enough for an app that has no endpoint in any region, such as the consumer of a queue. */
@@ -151,12 +152,12 @@ export class PlacementFinder {
         ? aged(it, monotonicMs() - seen.madeMs)
         : { ...it, grade: "fresh", source: "kept", ageMs },
     );
-    return this.#placement(seen.placement.app, this.#inOrder(kept, near), { complete: true, missing: [] });
+    return this.#placement(seen.placement.app, kept, { complete: true, missing: [] }, { near });
   }
 
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
-    const regions = this.#inOrder(this.#known(app, options, reason), options.near);
-    return this.#placement(app, regions, { complete: false, missing: [{ region: ALL_OTHERS, reason }] });
+    const regions = this.#known(app, options, reason);
+    return this.#placement(app, regions, { complete: false, missing: [{ region: ALL_OTHERS, reason }] }, options);
   }
 
   /** The own region's rows, and the other regions as the view has them. */
@@ -176,16 +177,19 @@ export class PlacementFinder {
     return here === undefined || !accepts(options, here) ? far : [here, ...far];
   }
 
-  #inOrder(regions: readonly PlacedRegion[], near: ResolveOptions["near"]): readonly PlacedRegion[] {
-    const { region, view } = this.#options;
-    return nearestFirst(regions, near ?? region, (it) => view.regions.get(it));
-  }
-
-  #placement(app: string, all: readonly PlacedRegion[], known: Pick<Placement, "complete" | "missing">): Placement {
-    const regions = all.map((it) => withAtMost(it, INSTANCES_MAX, this.#options.rules));
+  #placement(
+    app: string,
+    all: readonly PlacedRegion[],
+    known: Pick<Placement, "complete" | "missing">,
+    { near, regions: named }: Pick<Question, "near" | "regions"> = {},
+  ): Placement {
+    const { region: ownRegion, rules, view } = this.#options;
+    const ordered = nearestFirst(all, near ?? ownRegion, (it) => view.regions.get(it));
+    const regions = ordered.map((it) => withAtMost(it, INSTANCES_MAX, rules));
     const complete = known.complete && regions.every(isWhole);
     const result = regions.length > 0 ? "found" : complete ? "absent" : "unknown";
-    return withEndpoints({ app, result, complete, regions, missing: known.missing }, this.#options.rules);
+    const placement = { app, result, complete, regions, missing: known.missing } as const;
+    return withEndpoints({ placement }, { near, regions: named }, { rules, places: view.regions, ownRegion });
   }
 
   async #askRouters(app: string, query: URLSearchParams): Promise<Placement | { readonly reason: string }> {

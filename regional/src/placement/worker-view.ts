@@ -77,7 +77,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   daemon.watchFault("unreachable-routers", () => linkFault(source.link), FAILING_SECONDS);
   daemon.watchFault("oversized-apps", () => parts.fault);
   const view: View = new View({ clock, config: viewConfig, source });
-  const watches: Watches = new Watches({ view, rules, isOff: () => false });
+  const watches: Watches = new Watches({ view, rules, ownRegion: daemon.store.cluster.name, isOff: () => false });
   const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs });
   daemon.onStop(() => {
     for (const part of [watches, file, view, source.link, parts]) part.close();

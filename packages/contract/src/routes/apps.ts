@@ -66,7 +66,7 @@ export const appRoutes = declare({
       tag: texts("Only machines with these tags."),
       nearest: whole("Only so many machines, the nearest first.", 1),
       max_age: amount(
-        "Leaves out regions that are older than so many seconds. Answers `unknown` if no passing machine is left.",
+        "Leaves out regions and late workers that are older than so many seconds. Answers `unknown` if no passing machine is left.",
       ),
     },
     headers: { "if-none-match": text("The ETag of the last list.") },
@@ -114,6 +114,9 @@ export const appRoutes = declare({
     query: {
       from: text("The token of the last line that was seen."),
       everywhere: flag("At a worker: in all regions, as at a router."),
+      near: NEAR,
+      regions: text("Only endpoints of these, by commas."),
+      tag: texts("Only endpoints with these tags."),
       limit: MACHINES,
     },
     lines: watchLine,

@@ -1,4 +1,5 @@
 /** Where an app runs: its regions, their machines, and the endpoints that follow from them. */
+import { type Endpoint, ENDPOINT_FIELDS, type Field, type FieldKinds } from "@patina/endpoints";
 import { z } from "zod";
 import { named } from "../schema.js";
 import { missingRegion, placementClass, row, strings } from "./values.js";
@@ -69,6 +70,9 @@ const placedRegion = named("PlacedRegion", () =>
         "The rows lack long values or some columns, since the app is too large. `/instances` at one of its agents has them.",
       ),
     ...circumstances(),
+    lateWorkers: strings()
+      .optional()
+      .describe("Workers whose writes arrive late. At `/endpoints`, `max_age` leaves out their machines."),
     contact: z
       .enum(["lost", "returning"])
       .optional()
@@ -82,26 +86,22 @@ const placedRegion = named("PlacedRegion", () =>
   }),
 );
 
-const endpoint = named("Endpoint", () =>
-  z.object({
-    id: z.string().describe("The machine's id, or else its address."),
-    region: z.string(),
-    host: z.string().describe("An IP address or a host name."),
-    port: z.int().optional(),
-    worker: z.string().optional(),
-    health: z
-      .enum(["passing", "critical"])
-      .describe("`critical`: the machine's worker, registrar or region is silent."),
-    tags: strings().optional().describe("Only at `/endpoints`."),
-    weight: z.number().optional().describe("Only at `/endpoints`, and only if it is not 1."),
-    share: z
-      .number()
-      .optional()
-      .describe(
-        "Its part of the traffic, from 0 to 1. Only at `/endpoints` without `nearest`, while weights differ or several regions share the traffic.",
-      ),
-  }),
-);
+const KINDS: { readonly [Kind in keyof FieldKinds]: () => z.ZodType<FieldKinds[Kind]> } = {
+  text: () => z.string(),
+  texts: strings,
+  whole: () => z.int(),
+  number: () => z.number(),
+  health: () => z.enum(["passing", "critical"]),
+};
+
+const endpoint = named("Endpoint", () => {
+  const fields = Object.entries<Field>(ENDPOINT_FIELDS).map(([name, { kind, isRequired, about }]) => {
+    const value: z.ZodType = KINDS[kind]();
+    return [name, (isRequired === true ? value : value.optional()).describe(about)] as const;
+  });
+  // The type comes from the same table.
+  return z.object(Object.fromEntries(fields)) as z.ZodType as z.ZodType<Endpoint, Endpoint>;
+});
 
 export const result = named("Result", () =>
   z.enum(["found", "absent", "unknown"]).describe("`absent` is certain. After `unknown`, retry."),
@@ -154,11 +154,16 @@ export const instancesFields = () => ({
 export const keepAlive = named("KeepAlive", () => z.strictObject({}).describe("Keeps a quiet stream open."));
 
 export const watchLine = named("WatchLine", () => {
-  const after = { token: z.string().describe("For `from`."), endpoints: z.array(endpoint()).optional() };
+  const after = {
+    token: z.string().describe("For `from`."),
+    endpoints: z.array(endpoint()).optional().describe("As at `/endpoints`, without a lost region beside a live one."),
+    complete: z.boolean().optional().describe("As at `/endpoints`. Absent from agents of 0.3.0 and earlier."),
+  };
   const snapshot = z.object({
     app: z.string(),
-    regions: z.array(placedRegion()),
+    regions: z.array(placedRegion()).describe("The nearest first."),
     endpoints: after.endpoints,
+    complete: after.complete,
     missing: z.array(missingRegion()).optional().describe("Only if no region could say where the app is."),
   });
   return z.union([

@@ -11,8 +11,8 @@
  * NXDOMAIN for the end of all of them (RFC 8020).
  */
 import { appNameProblem } from "@patina/base";
-import { type EndpointRules, hasTags, readConsulName, weightOf } from "@patina/endpoints";
-import { type Caller, steer } from "@patina/placement";
+import { type EndpointRules, readConsulName, WEIGHTS } from "@patina/endpoints";
+import { type CallerList, callerList, type Question } from "@patina/placement";
 import type { Need, Seen, View } from "@patina/view";
 import type { Place } from "./records.js";
 
@@ -82,9 +82,6 @@ export class Reading {
     if (app.startsWith("_") && labels[0] === app && !view.isKnown(app)) return EMPTY; // Above `_APP._TAG.service`.
     const own = ownRegion === undefined ? "nearest" : { region: ownRegion };
     const meaning = this.#find([app], scope === "own" ? own : scope, tags);
-    // A mistyped region must not look like an app without machines. A worker knows the regions once a router has answered.
-    const isStranger = typeof scope === "object" && scope.region !== ownRegion && !view.regions.has(scope.region);
-    if (isStranger && meaning.kind !== "pending") return UNKNOWN;
     return meaning.kind === "exists" && meaning.places.length === 0 ? ABSENT : meaning;
   }
 
@@ -129,10 +126,11 @@ export class Reading {
     this.grounds.push(...new Set([inLowerCase, seen]));
     const spellings = (inLowerCase.names?.others?.length ?? 0) + Math.min(1, inLowerCase.placement.regions.length);
     this.dependsOnCase ||= inLowerCase.isPending || spellings > 1 || (spellings === 0 && app !== lower);
-    const places = placesOf(seen, scope, { near: ownRegion, places: view.regions, rules, tags });
+    const list = callerList(seen, { tags, regions: regionsOf(scope) }, { rules, ownRegion, places: view.regions });
+    const places = placesOf(list, scope);
     if (seen.isPending && !this.#isOwn(places, scope, tags)) return { kind: "pending", app, need };
     if (places.length > 0) return { kind: "exists", places };
-    const meaning = this.#withoutEndpoints(seen, scope);
+    const meaning = withoutEndpoints(list);
     return meaning === ABSENT && inLowerCase.names?.isAbove === true ? EMPTY : meaning;
   }
 
@@ -141,32 +139,23 @@ export class Reading {
     if (scope === "everywhere" || first === undefined) return false;
     return first.region === this.#options.ownRegion && (first.isPassing || tags.length === 0);
   }
-
-  #withoutEndpoints({ placement, isBlind }: Seen, scope: Scope): Meaning {
-    const { result, regions, missing } = placement;
-    if (result === "absent") return ABSENT;
-    // A worker without a router cannot name the regions that it misses.
-    const hasNamedGaps = !isBlind && missing.every(({ region }) => this.#options.view.regions.has(region));
-    const isAsked = ({ region }: { readonly region: string }): boolean =>
-      typeof scope === "string" || scope.region === region;
-    const asked = regions.filter(isAsked);
-    if (asked.some(({ source }) => source === "index")) return UNKNOWN;
-    if (asked.length > 0) return typeof scope !== "string" || hasNamedGaps ? { kind: "exists", places: [] } : UNKNOWN;
-    // The named region has answered that it does not have the app, whether or not others do.
-    return typeof scope !== "string" && hasNamedGaps && !missing.some(isAsked) ? ABSENT : UNKNOWN;
-  }
 }
 
-function placesOf({ placement }: Seen, scope: Scope, caller: Caller): RegionPlace[] {
-  const within = scope === "shared" || scope === "everywhere" ? undefined : scope;
-  const { regions, listed } = steer(placement, { ...caller, within });
-  const used = listed.filter(({ isUsed, row }) => isUsed && hasTags(row, caller.tags));
-  return regions.flatMap(({ region, seats, passing }) => {
-    const machines = used.flatMap(({ region: own, host, port, row }) =>
-      own === region ? [{ host, ...(port !== undefined && { port }), weight: weightOf(row) }] : [],
-    );
-    const place = { region, machines, isPassing: passing > 0 };
-    if (scope === "everywhere") return machines.length === 0 ? [] : [place];
-    return seats === 0 ? [] : [{ ...place, seats }];
+function regionsOf(scope: Scope): Question["regions"] {
+  if (typeof scope === "object") return [scope.region];
+  return scope === "nearest" ? "first" : undefined;
+}
+
+function placesOf({ regions }: CallerList, scope: Scope): RegionPlace[] {
+  return regions.flatMap(({ region, seats, passing, used }) => {
+    if (scope === "everywhere" ? used.length === 0 : seats === 0) return [];
+    const machines = used.map(({ host, port, weight = WEIGHTS.usual }) => ({ host, ...(port && { port }), weight }));
+    return [{ region, machines, isPassing: passing > 0, ...(scope !== "everywhere" && { seats }) }];
   });
+}
+
+/** The DNS cannot mark an answer as incomplete, so it denies nothing that a silent region may have. */
+function withoutEndpoints({ isTold, regions }: CallerList): Meaning {
+  if (!isTold) return UNKNOWN;
+  return regions.length > 0 ? { kind: "exists", places: [] } : ABSENT;
 }

@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import type { Endpoint } from "@patina/endpoints";
 import type { HostNames } from "../host-names.js";
 import { Rotation } from "./selection.js";
-import type { Weighted } from "./weights.js";
+import { FULL_SRV_WEIGHT, type Weighted } from "./weights.js";
 import { addressType, type Bytes, encodeAddress, encodeName, QUESTION_NAME, record, TYPE, u16 } from "./wire.js";
 import type { Zone } from "./zone.js";
 
@@ -152,7 +152,7 @@ export class Records {
       key: `${host} ${port}`,
       priority,
       // The target must not be compressed (RFC 2782).
-      record: record(QUESTION_NAME, TYPE.SRV, ttlSeconds, u16(priority) + u16(1) + u16(port) + target),
+      record: record(QUESTION_NAME, TYPE.SRV, ttlSeconds, u16(priority) + u16(FULL_SRV_WEIGHT) + u16(port) + target),
       host,
       addresses: this.#addressesOf(host).map((address) => record("", addressType(address), ttlSeconds, address)),
     };

@@ -121,7 +121,7 @@ test("a canary never stands in for its whole region", async () => {
   expect(percentAt(81, await services(served, "web"))).toBe(3);
 });
 
-test("equal weights give the records of earlier releases", async () => {
+test("equal records have the weight of the heaviest of unequal ones, so a machine that leaves gains no traffic", async () => {
   const served = await new Tiers()
     .run(
       "web",
@@ -130,9 +130,9 @@ test("equal weights give the records of earlier releases", async () => {
     )
     .atRouter();
   expect((await services(served, "web")).map(({ priority, weight }) => `${priority} ${weight}`)).toEqual([
-    "0 1",
-    "0 1",
-    "0 1",
+    "0 65280",
+    "0 65280",
+    "0 65280",
   ]);
 });
 

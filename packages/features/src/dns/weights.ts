@@ -10,6 +10,11 @@ export interface Weighted {
 
 const STEP = 256;
 const STEPS_MAX = 255;
+/**
+ * The weight of the heaviest record, also where all are equal. HAProxy keeps a machine that has left the answer for a moment, at its last
+ * weight: if the others then fell to a lower scale, it would get most of the traffic.
+ */
+export const FULL_SRV_WEIGHT = STEP * STEPS_MAX;
 
 /** How many of `recordsMax` records each region gets: one for each seat if they fit, and at least one for each of its `weights`. */
 export function recordsBySeats(

@@ -1,7 +1,7 @@
 /** The answer to Prometheus' `http_sd`. Prometheus keeps its last list after an error, so an error is safer than a short list. */
 import { AppError } from "@patina/base";
 import { type Catalog, defaultCatalogLimits } from "@patina/view";
-import { formatAddress, isRanked, type ListedMachine, metaOf, scalarsOf, tagsOf } from "@patina/endpoints";
+import { formatAddress, type ListedMachine, metaOf, scalarsOf, tagsOf } from "@patina/endpoints";
 
 export interface TargetQuery {
   /** All, if empty. */
@@ -33,7 +33,7 @@ export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Genera
   const machines = (apps.length === 0 ? catalog.apps() : [...new Set(apps)]).flatMap((app) =>
     catalog
       .machines(app)
-      .flatMap((machine) => (isAsked(machine.region) && (isAll || isRanked(machine)) ? [{ app, machine }] : [])),
+      .flatMap((machine) => (isAsked(machine.region) && (isAll || isTarget(machine)) ? [{ app, machine }] : [])),
   );
   // A region that has been lost for long must not keep new machines of the others from being scraped.
   const unknown = [...catalog.regions("loading", "unknown"), ...(machines.length === 0 ? catalog.regions("lost") : [])];
@@ -54,6 +54,11 @@ export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Genera
   }
   for (const { app, machine } of machines)
     yield { targets: [formatAddress(machine.host, port ?? machine.port)], labels: labelsOf(app, machine) };
+}
+
+/** A lost region's machines stay targets, so that their alerts fire. */
+function isTarget({ isUsed, reason }: ListedMachine): boolean {
+  return isUsed || reason === "region-lost";
 }
 
 function labelsOf(app: string, { id, region, worker = "", health, row }: ListedMachine): Record<string, string> {

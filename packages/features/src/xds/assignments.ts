@@ -218,7 +218,7 @@ export class Assignments {
       hostNames.add(name);
       return this.#hosts.addressesOf(name, app);
     };
-    const localities = localitiesOf(placement, { near, ownRegion, places: view.regions, rules, addressesOf }, reading);
+    const localities = localitiesOf(seen, { near, ownRegion, places: view.regions, rules, addressesOf }, reading);
     followed.hostNames = hostNames;
     if (this.#awaitsNames(followed) || localities === undefined) return;
     const bytes = encodeAssignment(app, followed.returns.named(localities, this.#parts.clock.now().wallMs));

@@ -27,7 +27,7 @@ function listed(...regions: PlacedRegion[]): string[] | undefined {
   const missing = regions.flatMap((it) => (it.source === "index" ? { region: it.region, reason: "silent" } : []));
   const placement = { app: "web", result: "found", complete: missing.length === 0, regions, missing } as const;
   const addressesOf = (name: string): string[] => (name === "known" ? ["fd00::7", "10.0.0.7"] : []);
-  return localitiesOf(placement, { near: "iad", places, rules, addressesOf })?.map((it) =>
+  return localitiesOf({ placement }, { near: "iad", places, rules, addressesOf })?.map((it) =>
     [it.region, ...it.targets.map(({ ip, port, isHealthy }) => `${ip}:${port}${isHealthy ? "" : "!"}`)].join(" "),
   );
 }

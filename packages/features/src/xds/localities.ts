@@ -1,17 +1,7 @@
-/** Turns a placement into the regions and addresses of one xDS update, within what Envoy and gRPC accept. */
+/** Encodes a caller's list as the regions and addresses of one xDS update, within what Envoy and gRPC accept. */
 import { isIP, SocketAddress } from "node:net";
-import {
-  type ConsulName,
-  type Endpoint,
-  type EndpointRules,
-  hasTags,
-  isLastResort,
-  isRanked,
-  weightOf,
-  WEIGHTS,
-} from "@patina/endpoints";
-import { endpointList } from "@patina/view-io";
-import { type Caller, type Location, type Placement, steer, type Steering } from "@patina/placement";
+import { type ConsulName, type Endpoint, WEIGHTS } from "@patina/endpoints";
+import { type CallerList, callerList, type Known, type Question, type Viewpoint } from "@patina/placement";
 
 interface Target {
   readonly ip: string;
@@ -37,37 +27,25 @@ type Regions = readonly (readonly [region: string, targets: readonly Required<Ta
 /** The weights of one priority add up to this. */
 const WHOLE = 1_000_000;
 
-export interface Viewpoint {
+interface ClientView extends Viewpoint {
   /** The client's region. Without a known one, the agent's own order counts. */
   readonly near: string | undefined;
-  /** At a worker. */
-  readonly ownRegion?: string | undefined;
-  readonly places: ReadonlyMap<string, Location | undefined>;
-  readonly rules: EndpointRules;
   /** Clients refuse a whole update for one host name. */
   readonly addressesOf: (name: string) => readonly string[];
 }
 
 /** Undefined while nobody knows where the app runs, since an empty list fails every request. */
 export function localitiesOf(
-  placement: Placement,
-  viewpoint: Viewpoint,
+  known: Known,
+  client: ClientView,
   { tags, scope }: Omit<ConsulName, "app"> = { tags: [], scope: "shared" },
 ): Locality[] | undefined {
-  const { near, ownRegion, places, rules, addressesOf } = viewpoint;
-  const within = regionOf(scope, viewpoint);
-  const regions = typeof within === "object" ? [within.region] : undefined;
-  const query = { near, regions, maxAgeMs: Infinity, tags, nearest: undefined };
-  const { endpoints } = endpointList(placement, query, { rules, places, seed: "" });
-  if (endpoints === undefined) return undefined;
-  const steering = steer(placement, { near: near ?? ownRegion, places, rules, tags, within });
-  const machines = steering.listed.filter(({ row }) => hasTags(row, tags));
-  const isServed = steering.machines.size > 0;
-  const ranked = new Set(machines.flatMap((it) => (isServed && isRanked(it) ? `${it.region} ${it.id}` : [])));
-  const used = endpoints.filter(({ region, id }) => ranked.has(`${region} ${id}`));
+  const { near, rules, addressesOf } = client;
+  const list = callerList(known, { near, tags, regions: regionsOf(scope, client) }, client);
+  if (list.endpoints === undefined) return undefined;
   const byRegion = new Map<string, Required<Target>[]>();
   const taken = new Set<string>();
-  const add = ({ region, host, port }: Endpoint, isHealthy: boolean, weight: number): void => {
+  const add = ({ region, host, port, weight = WEIGHTS.usual }: Endpoint, isHealthy: boolean): void => {
     const ip = port === undefined ? undefined : ipOf(host, addressesOf);
     // gRPC refuses an address that comes twice, also in two regions.
     if (ip === undefined || port === undefined || taken.has(`${ip} ${port}`)) return;
@@ -76,34 +54,31 @@ export function localitiesOf(
     byRegion.set(region, targets);
     targets.push({ ip, port, isHealthy, weight });
   };
-  for (const endpoint of used) add(endpoint, true, endpoint.weight ?? WEIGHTS.usual);
-  if (byRegion.size === 0 && used.some(({ port }) => port !== undefined)) return undefined; // No name has an address.
+  for (const endpoint of list.endpoints) add(endpoint, true);
+  if (byRegion.size === 0 && list.endpoints.some(({ port }) => port !== undefined)) return undefined; // No name has an address.
   // By the share of such machines, Envoy moves a part of a region's traffic to the next one. On top of seats, it would move it twice.
-  const isOneRegion = steering.regions.filter(({ seats }) => seats > 0).length <= 1;
-  for (const machine of isOneRegion && rules.spills !== true ? machines : [])
-    if (machine.isStarted && isLastResort(machine.reason) && byRegion.has(machine.region))
-      add(machine, false, weightOf(machine.row));
-  const listed = withLostEmptied(
-    [...byRegion],
-    new Set(machines.flatMap(({ region, isUsed }) => (isUsed ? region : []))),
-  );
-  if (!steering.isPlain) return byShares(listed, steering);
+  const isOneRegion = list.regions.filter(({ seats }) => seats > 0).length <= 1;
+  for (const { region, silent } of isOneRegion && rules.spills !== true ? list.regions : [])
+    for (const endpoint of byRegion.has(region) ? silent : []) add(endpoint, false);
+  const listed = withLostEmptied([...byRegion], list);
+  if (!list.isPlain) return byShares(listed, list);
   return listed.map(([region, targets], priority) => {
     return { region, priority, weight: 1, targets: targets.map(({ weight: _equal, ...target }) => target) };
   });
 }
 
-function regionOf(scope: ConsulName["scope"], { near, ownRegion, places }: Viewpoint): Caller["within"] {
-  if (scope !== "own") return scope === "shared" ? undefined : scope;
-  const region = near !== undefined && places.has(near) ? near : ownRegion;
-  return region === undefined ? "nearest" : { region };
+function regionsOf(scope: ConsulName["scope"], { near, ownRegion, places }: ClientView): Question["regions"] {
+  if (scope !== "own") return scope === "shared" ? undefined : [scope.region];
+  const region = near !== undefined && places?.has(near) === true ? near : ownRegion;
+  return region === undefined ? "first" : [region];
 }
 
 /**
  * Clients keep their connections to listed machines, and a host that has lost power resets them at the first request after its return.
  * So a lost region gets no machines while another has passing ones. Its locality stays, or gRPC would keep it unchanged for 15 minutes.
  */
-function withLostEmptied(regions: Regions, inUse: ReadonlySet<string>): Regions {
+function withLostEmptied(regions: Regions, list: CallerList): Regions {
+  const inUse = new Set(list.regions.flatMap(({ region, used }) => (used.length > 0 ? region : [])));
   if (regions.every(([region]) => !inUse.has(region))) return regions;
   return regions.map(([region, targets]) => [region, inUse.has(region) ? targets : []]);
 }
@@ -112,8 +87,8 @@ function withLostEmptied(regions: Regions, inUse: ReadonlySet<string>): Regions 
  * The regions with seats come first together, and the others follow one by one. Machines of one weight form a locality. No weight is 0,
  * since Envoy would refuse the whole update, and no locality is in two priorities, since gRPC for Java would mix them up.
  */
-function byShares(regions: Regions, steering: Steering): Locality[] {
-  const shares = new Map(steering.regions.flatMap((it) => (it.seats > 0 ? [[it.region, it.share] as const] : [])));
+function byShares(regions: Regions, list: CallerList): Locality[] {
+  const shares = new Map(list.regions.flatMap((it) => (it.seats > 0 ? [[it.region, it.share] as const] : [])));
   const seated = regions.filter(([region]) => shares.has(region));
   const levels = [seated, ...regions.filter((it) => !seated.includes(it)).map((it) => [it])];
   return levels
@@ -164,7 +139,7 @@ export class Returns {
 }
 
 /** One address for each machine, so that all get the same share. Its text is the same for all spellings. */
-function ipOf(host: string, addressesOf: Viewpoint["addressesOf"]): string | undefined {
+function ipOf(host: string, addressesOf: ClientView["addressesOf"]): string | undefined {
   const isNumeric = /^[\d.]+$|:/.test(host);
   const ips = isNumeric ? [host] : addressesOf(host);
   const [ipv4, ipv6] = [4, 6].map((version) => ips.find((ip) => isIP(ip) === version));

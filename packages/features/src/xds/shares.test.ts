@@ -20,7 +20,7 @@ function localities(machines: readonly MachineRow[][], { spills = false, name = 
   });
   const placement = { app: "web", result: "found", complete: true, regions, missing: [] } as const;
   const viewpoint = { near: "iad", places, rules: { ...defaultEndpointRules, spills }, addressesOf: () => [] };
-  return localitiesOf(placement, viewpoint, readingsOf(name).at(-1)) ?? [];
+  return localitiesOf({ placement }, viewpoint, readingsOf(name).at(-1)) ?? [];
 }
 
 const texts = (all: readonly Locality[]): string[] =>

@@ -20,15 +20,15 @@ export interface ServedRegion {
   readonly router: Router;
   readonly server: Port;
   /** Sets an app's machines, and adds it to the index. */
-  readonly place: (app: string, machines: readonly InstanceRow[]) => void;
+  readonly place: (app: string, machines: readonly InstanceRow[], more?: Partial<RegionPart>) => void;
   readonly close: () => Promise<void>;
 }
 
 export async function serveRegion(): Promise<ServedRegion> {
-  const [fib, byApp] = [new Fib(), new Map<string, readonly InstanceRow[]>()];
+  const [fib, byApp] = [new Fib(), new Map<string, RegionPart>()];
   const replyOf = (app: string): AppReply<RegionPart> => ({
     app,
-    part: { generation: 1, class: byApp.has(app) ? "serving" : null, machines: byApp.get(app) ?? [] },
+    part: byApp.get(app) ?? { generation: 1, class: null, machines: [] },
   });
   const feed = new Feed({
     clock,
@@ -54,8 +54,8 @@ export async function serveRegion(): Promise<ServedRegion> {
   return {
     router,
     server,
-    place: (app, machines) => {
-      byApp.set(app, machines);
+    place: (app, machines, more) => {
+      byApp.set(app, { generation: 1, class: "serving", machines, ...more });
       feed.changed(app);
       if (fib.lookup(app).length > 0) return;
       fib.set(app, [{ region: "iad", class: "serving", generation: 1, highWater: 1n }]);

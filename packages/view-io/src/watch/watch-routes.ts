@@ -11,6 +11,7 @@ import { leaseOf } from "@patina/api";
 import type { WatchLine } from "@patina/view";
 import type { Context } from "hono";
 import { stream } from "hono/streaming";
+import { watchQuestion } from "../list-question.js";
 import type { Watches } from "./watches.js";
 
 /** A space before the next line disturbs no reader of JSON, as in live queries. */
@@ -32,7 +33,12 @@ export async function streamWatch(
   app: string,
   keepAliveMs = KEEP_ALIVE_MS,
 ): Promise<Response> {
-  const watcher = await watches.open(app, c.req.query("from"), leaseOf(c).share);
+  const watcher = await watches.open(
+    app,
+    c.req.query("from"),
+    leaseOf(c).share,
+    watchQuestion(new URL(c.req.url).searchParams),
+  );
   c.header("content-type", "application/x-ndjson");
   c.header("patina-silent-max-ms", String(SILENT_MAX_MS));
   return stream(c, async (out) => {

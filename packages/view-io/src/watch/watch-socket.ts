@@ -6,6 +6,7 @@ import { type ApiSocket, assertOwnApp, type Caller, problemOf, type SocketHandle
 import { asAppError, AppError } from "@patina/base";
 import type { WatchLine } from "@patina/view";
 import { z } from "zod";
+import { watchQuestion } from "../list-question.js";
 import type { Watcher, Watches } from "./watches.js";
 
 /** Watched apps per socket. */
@@ -15,10 +16,15 @@ const WATCHES_PER_SOCKET_MAX = 2 * APPS_PER_SOCKET_MAX;
 /** Unread bytes per socket. Beyond this no events are taken, and the watches lag. */
 const BUFFERED_BYTES_MAX = 1 << 20;
 
-const request = z.union([
-  z.strictObject({ watch: z.string().min(1).max(255), from: z.string().max(64).optional() }),
-  z.strictObject({ unwatch: z.string().min(1).max(255) }),
-]);
+const watchRequest = z.strictObject({
+  watch: z.string().min(1).max(255),
+  from: z.string().max(64).optional(),
+  /** The parameters of `/v1/apps/:app/watch` that select endpoints. */
+  query: z.string().max(2048).optional(),
+});
+type WatchRequest = z.infer<typeof watchRequest>;
+
+const request = z.union([watchRequest, z.strictObject({ unwatch: z.string().min(1).max(255) })]);
 
 export function watchSocket(watches: Watches): SocketHandler {
   const serve: SocketHandler = (socket, caller, share) => void new WatchSocket(watches, socket, caller, share);
@@ -55,13 +61,14 @@ class WatchSocket {
     try {
       const wanted = parse(text);
       if ("unwatch" in wanted) this.#unwatch(wanted.unwatch);
-      else this.#watch(wanted.watch, wanted.from);
+      else this.#watch(wanted);
     } catch (thrown) {
       this.#refuse({ error: problemOf(asAppError(thrown)) });
     }
   }
 
-  #watch(app: string, from: string | undefined): void {
+  #watch(wanted: WatchRequest): void {
+    const app = wanted.watch;
     if (this.#open.has(app)) return;
     if (this.#open.size >= APPS_PER_SOCKET_MAX || this.#underWay >= WATCHES_PER_SOCKET_MAX) {
       throw new AppError("too-many", `${APPS_PER_SOCKET_MAX} apps on one socket`, {
@@ -71,7 +78,7 @@ class WatchSocket {
     const following: Following = { watcher: undefined };
     this.#open.set(app, following);
     this.#underWay++;
-    void this.#follow(app, from, following)
+    void this.#follow(wanted, following)
       .catch((thrown: unknown) => this.#refuse({ app, error: problemOf(asAppError(thrown)) }))
       .finally(() => {
         this.#underWay--;
@@ -84,9 +91,9 @@ class WatchSocket {
     this.#open.delete(app);
   }
 
-  async #follow(app: string, from: string | undefined, following: Following): Promise<void> {
+  async #follow({ watch: app, from, query }: WatchRequest, following: Following): Promise<void> {
     if (this.#caller !== undefined) assertOwnApp(this.#caller, app);
-    const watcher = await this.#watches.open(app, from, this.#share);
+    const watcher = await this.#watches.open(app, from, this.#share, watchQuestion(new URLSearchParams(query)));
     if (this.#open.get(app) !== following) return watcher.close(); // The client has ended the watch meanwhile.
     following.watcher = watcher;
     const textOf = ({ text }: WatchLine): string => `{"app":${JSON.stringify(app)},${text.slice(1)}`;
@@ -120,7 +127,8 @@ class WatchSocket {
 }
 
 function parse(text: string): z.infer<typeof request> {
-  const hint = 'Send {"watch": "APP"}, with "from" to go on after a token, or {"unwatch": "APP"}.';
+  const hint =
+    'Send {"watch": "APP"}, with "from" to go on after a token and "query" to select, or {"unwatch": "APP"}.';
   let document: unknown;
   try {
     document = JSON.parse(text);

@@ -2,7 +2,7 @@
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type ServedRegion, serveRegion } from "../testing/served-region.js";
-import { defaultWatchLimits, type Watcher, Watches } from "./watches.js";
+import { type defaultWatchLimits, type Watcher, Watches } from "./watches.js";
 
 let region: ServedRegion;
 let watches: Watches;
@@ -23,12 +23,7 @@ async function next(watcher: Watcher): Promise<unknown[]> {
 }
 
 function limitTo(limits: Partial<typeof defaultWatchLimits>): void {
-  watches = new Watches({
-    view: region.router.view,
-    rules,
-    isOff: () => false,
-    limits: { ...defaultWatchLimits, ...limits },
-  });
+  watches = new Watches({ view: region.router.view, rules, isOff: () => false, limits });
 }
 
 test("a client that returns with its token gets the changes that it has missed", async () => {
@@ -96,4 +91,24 @@ test("an app whose state cannot be written ends its own watches, and can be watc
   region.place("db", [{ id: 2 }]);
   expect(await next(db)).toMatchObject([{ region: {} }]);
   expect(await next(await watches.open("web", undefined))).toMatchObject([{ snapshot: {} }]);
+});
+
+test("each question about an app gets its own list, and one caller's many questions give way to another's", async () => {
+  limitTo({ questionsPerAppMax: 3 });
+  const machine = (id: string) => ({ id, tags: id, address: `${id}:80` });
+  region.place("web", [machine("blue")]);
+  const open = async (tag: string, caller: string) => watches.open("web", undefined, caller, { tags: [tag] });
+  const [oldest, blue] = [await open("x", "greedy"), await open("blue", "greedy"), await open("y", "greedy")];
+  await expect(open("z", "greedy")).rejects.toMatchObject({ code: "too-many" });
+  const green = await open("green", "modest");
+  await expect(oldest.ready()).rejects.toMatchObject({ code: "too-many" });
+  expect([await next(blue), await next(green)]).toMatchObject([
+    [{ snapshot: { endpoints: [{ id: "blue" }] } }],
+    [{ snapshot: { endpoints: [] } }],
+  ]);
+  region.place("web", [machine("green")]);
+  expect([await next(blue), await next(green)]).toMatchObject([
+    [{ endpoints: [] }],
+    [{ endpoints: [{ id: "green" }] }],
+  ]);
 });

@@ -1,18 +1,20 @@
 /**
- * The watched apps of this agent. All clients of an app share one history of its changes, which come from the view. After the last client
+ * The watched apps of this agent. All clients with one question about an app share one history of its changes, which come from the view. After the last client
  * has left, a watch continues for a while, so that the client can resume. Callers share the limits: at a full agent, the one
  * with the most gives way.
  */
 import { AppError, asAppError, Shares } from "@patina/base";
-import type { EndpointRules } from "@patina/endpoints";
+import type { Viewpoint } from "@patina/placement";
 import { monotonicMs, newCounter } from "@patina/system";
 import { aged, AppWatch, defaultWatchConfig, RestingApps, type View, type WatchLine } from "@patina/view";
+import type { WatchQuestion } from "../list-question.js";
 import { settled } from "../settled.js";
 import { systemClock } from "../system-clock.js";
 
 export const defaultWatchLimits = {
-  /** Watched apps, and clients. A caller that has its share of them gets `too-many`. */
+  /** Watched apps, with one for each different question; the questions about one app; and clients. A caller that has its share of them gets `too-many`. */
   appsMax: 2000,
+  questionsPerAppMax: 64,
   watchersMax: 10_000,
   /** The histories of all apps, in equal parts. Watchers that have missed more get `lagged`. */
   historiesCharsMax: 64 << 20,
@@ -21,6 +23,8 @@ export const defaultWatchLimits = {
 const LINGER_MS = 30_000;
 /** The least time between two updates of one app, so that a deploy sends few states. */
 const GAP_MS = 10;
+/** An app's turn ends after this time, though some of its questions still wait. */
+const TURN_MS = 20;
 const ASK_ANOTHER = "Watch at another agent.";
 
 export interface Watcher {
@@ -31,34 +35,45 @@ export interface Watcher {
   close(): void;
 }
 
-interface Watched {
-  readonly watch: AppWatch;
-  readonly watchers: Set<OpenWatcher>;
+interface WatchedApp {
+  /** By their JSON. */
+  readonly questions: Map<string, Watched>;
+  readonly shares: Shares<Watched>;
+  /** Those that lack a change, the one that has waited longest first. */
+  readonly due: Set<Watched>;
   readonly stop: () => void;
 }
 
-export interface WatchesOptions {
+/** One question about an app. */
+interface Watched {
+  readonly of: WatchedApp;
+  readonly key: string;
+  readonly watch: AppWatch;
+  readonly watchers: Set<OpenWatcher>;
+}
+
+export interface WatchesOptions extends Omit<Viewpoint, "places"> {
   readonly view: View;
-  readonly rules: EndpointRules;
   readonly isOff: () => boolean;
-  readonly limits?: typeof defaultWatchLimits;
+  readonly limits?: Partial<typeof defaultWatchLimits>;
 }
 
 export class Watches {
   readonly #options: WatchesOptions;
   readonly #limits: typeof defaultWatchLimits;
-  readonly #byApp = new Map<string, Watched>();
-  /** The apps without clients, the oldest first. */
+  readonly #byApp = new Map<string, WatchedApp>();
+  readonly #all = new Set<Watched>();
+  /** The questions without clients, the oldest first. */
   readonly #lingering = new Map<Watched, NodeJS.Timeout>();
   readonly #apps = new Shares<Watched>();
   /** Includes clients that wait for their first snapshot. */
   readonly #watchers = new Shares<OpenWatcher>();
-  readonly #changed = new RestingApps(systemClock, GAP_MS, (app) => this.#update(app));
+  readonly #changed = new RestingApps(systemClock, GAP_MS, (app) => this.#turn(app));
   #isClosed = false;
 
   constructor(options: WatchesOptions) {
     this.#options = options;
-    this.#limits = options.limits ?? defaultWatchLimits;
+    this.#limits = { ...defaultWatchLimits, ...options.limits };
   }
 
   get watchers(): number {
@@ -69,13 +84,13 @@ export class Watches {
    * `from` is the token of the last received event, and `share` names the caller. Throws `bad-request`, `too-many`, `switched-off`,
    * and `not-ready` while stopping.
    */
-  async open(app: string, from: string | undefined, share = ""): Promise<Watcher> {
+  async open(app: string, from: string | undefined, share = "", question: WatchQuestion = {}): Promise<Watcher> {
     this.#checkOpen();
-    const watcher = this.#enter(app, share);
+    const [watched, watcher] = this.#enter(app, question, share);
     try {
       await settled(this.#options.view, app);
       this.#checkOpen();
-      this.#update(app);
+      this.#update(watched);
       watcher.begin(from);
       return watcher;
     } catch (thrown) {
@@ -87,7 +102,7 @@ export class Watches {
   close(): void {
     this.#isClosed = true;
     this.#changed.clear();
-    for (const watched of this.#byApp.values()) this.#end(watched);
+    for (const watched of this.#all) this.#end(watched);
   }
 
   #checkOpen(): void {
@@ -98,43 +113,78 @@ export class Watches {
   }
 
   /** Nobody gives way before it is certain that this caller gets in. */
-  #enter(app: string, share: string): OpenWatcher {
-    const { appsMax, watchersMax } = this.#limits;
-    const [ofWatchers, ofApps] = [`${watchersMax} watches are open`, `${appsMax} apps are watched`];
+  #enter(app: string, question: WatchQuestion, share: string): [Watched, OpenWatcher] {
+    const { watchersMax } = this.#limits;
+    const [key, ofWatchers] = [JSON.stringify(question), `${watchersMax} watches are open`];
     const loser = this.#watchers.size < watchersMax ? undefined : loserOf(this.#watchers, share, ofWatchers);
-    const hasRoom = this.#byApp.size < appsMax || this.#byApp.has(app);
-    const [unused] = this.#lingering.keys();
-    const losingApp = hasRoom ? undefined : (unused ?? loserOf(this.#apps, share, ofApps));
-    const watched = this.#byApp.get(app) ?? this.#watch(app);
-    if (losingApp !== undefined) this.#end(losingApp, full(ofApps));
+    const known = this.#byApp.get(app)?.questions.get(key);
+    const room = known === undefined ? this.#roomFor(app, share) : undefined;
+    const watched = known ?? this.#watch(app, key, question);
+    if (room !== undefined) this.#end(room.loser, full(room.why));
     if (this.#watchers.size >= watchersMax) loser?.end(full(ofWatchers));
     this.#stopLingering(watched);
     const watcher = new OpenWatcher(watched.watch, () => this.#leave(watched, watcher, share));
     watched.watchers.add(watcher);
     this.#watchers.hold(watcher, share);
-    this.#apps.hold(watched, share);
-    return watcher;
+    for (const shares of [this.#apps, watched.of.shares]) shares.hold(watched, share);
+    return [watched, watcher];
   }
 
-  #watch(app: string): Watched {
-    const { view, rules } = this.#options;
-    const watch = new AppWatch(app, newCounter().toString(36), defaultWatchConfig, rules);
-    const stop = view.watch(app, () => this.#changed.add(app));
-    const watched: Watched = { watch, watchers: new Set(), stop };
-    this.#byApp.set(app, watched);
-    for (const other of this.#byApp.values()) this.#trim(other);
+  /** The question that has to give way to a new one, if a limit is reached. Throws `too-many`. */
+  #roomFor(app: string, share: string): { readonly loser: Watched; readonly why: string } | undefined {
+    const { appsMax, questionsPerAppMax } = this.#limits;
+    const own = this.#byApp.get(app);
+    const isAppFull = own !== undefined && own.questions.size >= questionsPerAppMax;
+    if (!isAppFull && this.#all.size < appsMax) return undefined;
+    const why = isAppFull
+      ? `${questionsPerAppMax} different lists of ${app} are watched`
+      : `${appsMax} apps are watched`;
+    const unused = [...this.#lingering.keys()].find(({ of }) => !isAppFull || of === own);
+    return { loser: unused ?? loserOf(isAppFull ? own.shares : this.#apps, share, why), why };
+  }
+
+  #watch(app: string, key: string, question: WatchQuestion): Watched {
+    const outdate = (): void => {
+      for (const watched of of.questions.values()) of.due.add(watched);
+      this.#changed.add(app);
+    };
+    const of: WatchedApp = this.#byApp.get(app) ?? {
+      questions: new Map(),
+      shares: new Shares(),
+      due: new Set(),
+      stop: this.#options.view.watch(app, outdate),
+    };
+    const watch = new AppWatch(app, newCounter().toString(36), defaultWatchConfig, question);
+    const watched: Watched = { of, key, watch, watchers: new Set() };
+    this.#byApp.set(app, of);
+    of.questions.set(key, watched);
+    this.#all.add(watched);
+    for (const other of this.#all) this.#trim(other);
     return watched;
   }
 
+  /** All questions about an app share its turns, so that many of them delay no other app. */
+  #turn(app: string): void {
+    const [due = new Set<Watched>(), endMs] = [this.#byApp.get(app)?.due, monotonicMs() + TURN_MS];
+    for (const watched of [...due]) {
+      due.delete(watched);
+      this.#update(watched);
+      if (due.size > 0 && monotonicMs() >= endMs) return this.#changed.add(app);
+    }
+  }
+
   /** An exception ends the watches of this app alone. Their clients may return. */
-  #update(app: string): void {
-    const watched = this.#byApp.get(app);
-    if (watched === undefined) return;
+  #update(watched: Watched): void {
+    if (!this.#all.has(watched)) return;
+    const { view, rules, ownRegion } = this.#options;
     try {
-      const { placement, isPending, madeMs } = this.#options.view.peek(app);
+      const { placement, isPending, isBlind, madeMs } = view.peek(watched.watch.app);
       if (isPending) return;
       const regions = placement.regions.map((region) => aged(region, monotonicMs() - madeMs));
-      watched.watch.update(regions, placement.result === "unknown" ? placement.missing : undefined);
+      watched.watch.update(
+        { placement: { ...placement, regions }, isBlind },
+        { rules, ownRegion, places: view.regions },
+      );
       this.#trim(watched);
       for (const watcher of watched.watchers) watcher.wake();
     } catch (thrown) {
@@ -143,13 +193,13 @@ export class Watches {
   }
 
   #trim({ watch }: Watched): void {
-    watch.trim(this.#limits.historiesCharsMax / this.#byApp.size);
+    watch.trim(this.#limits.historiesCharsMax / this.#all.size);
   }
 
   #leave(watched: Watched, watcher: OpenWatcher, share: string): void {
     watched.watchers.delete(watcher);
     this.#watchers.delete(watcher);
-    this.#apps.release(watched, share);
+    for (const shares of [this.#apps, watched.of.shares]) shares.release(watched, share);
     if (watched.watchers.size > 0) return;
     this.#lingering.set(
       watched,
@@ -163,8 +213,14 @@ export class Watches {
   }
 
   #end(watched: Watched, error?: AppError): void {
-    this.#byApp.delete(watched.watch.app);
-    watched.stop();
+    const { of, key, watch } = watched;
+    this.#all.delete(watched);
+    of.questions.delete(key);
+    of.due.delete(watched);
+    if (of.questions.size === 0) {
+      this.#byApp.delete(watch.app);
+      of.stop();
+    }
     for (const watcher of [...watched.watchers]) watcher.end(error);
     this.#stopLingering(watched);
   }

@@ -1,10 +1,9 @@
 /** A router's link to a region whose agents freeze, fail, lag and are replaced. */
 import { must } from "@patina/base";
-import { withEndpoints } from "@patina/placement";
 import { beforeEach, expect, test } from "vitest";
 import { defaultLinkConfig } from "../config.js";
 import type { Router } from "../router/router.js";
-import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+import { listed, idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
 import type { View } from "../view.js";
 
 let fleet: SmallFleet;
@@ -83,7 +82,7 @@ test("the last of five agents is found while the others are frozen", async () =>
 test("a silent region keeps its machines with their age for ten minutes, and is live again when it answers", async () => {
   fleet.set("frozen", ...ALL);
   await fleet.clock.run(60_000);
-  expect(withEndpoints(web().placement)).toMatchObject({
+  expect(listed(web())).toMatchObject({
     complete: false,
     regions: [{ source: "kept" }],
     endpoints: [{ id: "a" }],

@@ -32,10 +32,11 @@ export function ageAt(regions: readonly PlacedRegion[], madeMs: number, live: re
   const ageing = regions.filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
   const [only] = live;
   if (ageing.length === 0 && live.length === 1 && only !== undefined) return only;
-  return (nowMs, wanted) => {
+  return (nowMs, wanted, withoutLate) => {
     let oldestMs = 0;
     for (const { region, ageMs } of ageing)
-      if (wanted?.includes(region) ?? true) oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - madeMs));
+      if ((wanted?.includes(region) ?? true) && withoutLate?.includes(region) !== true)
+        oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - madeMs));
     for (const ageOf of live) oldestMs = Math.max(oldestMs, ageOf(nowMs, wanted));
     return oldestMs;
   };

@@ -93,7 +93,15 @@ export function keptUntilMs({ generation }: Ask, link: RegionLink, { app, nowMs,
   return held.part.generation < generation ? Math.min(untilMs, link.handoverEndMs(generation)) : untilMs;
 }
 
-export function machinesIn({ machines, hosts, moves, out, left_out: leftOut, shortened }: RegionPart) {
+export function machinesIn({
+  machines,
+  hosts,
+  moves,
+  out,
+  left_out: leftOut,
+  shortened,
+  late_workers: lateWorkers,
+}: RegionPart) {
   return {
     machines,
     ...(leftOut === undefined ? {} : { leftOut }),
@@ -101,5 +109,6 @@ export function machinesIn({ machines, hosts, moves, out, left_out: leftOut, sho
     ...(hosts === undefined ? {} : { hosts }),
     ...(moves === undefined ? {} : { moves }),
     ...(out === undefined ? {} : { out }),
+    ...(lateWorkers === undefined ? {} : { lateWorkers }),
   };
 }

@@ -257,8 +257,12 @@ export class SmallFleet {
   }
 }
 
-export function idsOf({ placement }: Pick<Seen, "placement">): string[] | undefined {
-  return withEndpoints(placement).endpoints?.map(({ id }) => id);
+export function listed({ placement }: Pick<Seen, "placement">): Placement {
+  return withEndpoints({ placement }, {}, { rules: defaultEndpointRules });
+}
+
+export function idsOf(seen: Pick<Seen, "placement">): string[] | undefined {
+  return listed(seen).endpoints?.map(({ id }) => id);
 }
 
 /** Started machines with the columns of the default schema that matter here. */

@@ -1,32 +1,37 @@
 /**
- * The state of one watched app in each region, with its latest changes, so that a returning watcher can resume. A token names a
+ * The state of one watched app in each region, and one question's list of it, with its latest changes, so that a returning watcher can resume. A token names a
  * position in this history. A token of another agent, or one that is too old, starts over with a notice. Watchers have
  * no queues: each reads on from its own token, so a slow one costs no more than what it is being sent.
  */
 import { assert } from "@patina/base";
-import { type Endpoint, type EndpointRules, endpointsToUse } from "@patina/endpoints";
-import { endpointsIn, type Missing, type PlacedRegion } from "@patina/placement";
+import {
+  callerList,
+  type CallerList,
+  type Known,
+  type Missing,
+  type PlacedRegion,
+  type Question,
+  type Viewpoint,
+} from "@patina/placement";
 
-/** Where to connect, with the machines of all regions. Undefined as in a placement. */
-interface Endpoints {
-  readonly endpoints?: readonly Endpoint[];
-}
+/** The caller's list, with the machines of all regions. */
+type Listed = Partial<Pick<CallerList, "endpoints" | "complete">>;
 
 /** One event for a watcher. */
 export type WatchEvent =
-  /** All regions: sent first, after any gap, and when the app becomes unknown or absent. An unknown app has `missing` and no `endpoints`. */
+  /** All regions: sent first, after any gap, and for a change that no other event tells. An unknown app has `missing` and no `endpoints`. */
   | {
       readonly snapshot: {
         readonly app: string;
         readonly regions: readonly PlacedRegion[];
         readonly missing?: readonly Missing[];
-      } & Endpoints;
+      } & Listed;
       readonly token: string;
     }
   /** The new state of this region. */
-  | ({ readonly region: PlacedRegion; readonly token: string } & Endpoints)
+  | ({ readonly region: PlacedRegion; readonly token: string } & Listed)
   /** The region no longer has the app. */
-  | ({ readonly gone: string; readonly token: string } & Endpoints)
+  | ({ readonly gone: string; readonly token: string } & Listed)
   /** The watcher was too slow and missed this many changes; a snapshot follows. */
   | { readonly lagged: number }
   /** The token is unknown here; a snapshot follows. */
@@ -49,9 +54,15 @@ export class AppWatch {
   readonly app: string;
   readonly #epoch: string;
   readonly #config: WatchConfig;
-  readonly #endpointRules: EndpointRules;
+  readonly #question: Question;
+  /** The nearest first. */
   #regions: ReadonlyMap<string, PlacedRegion> = new Map();
   #unknown: readonly Missing[] | undefined;
+  /** What the list is made of besides the regions' states. */
+  #grounds: unknown;
+  #isComplete: boolean | undefined;
+  /** `Listed` as JSON, without its braces. */
+  #listed = '"endpoints":[],"complete":true';
   readonly #history: WatchLine[] = [];
   #historyChars = 0;
   /** The changes of the latest update. */
@@ -60,12 +71,13 @@ export class AppWatch {
   #snapshot: WatchLine | undefined;
 
   /** `epoch` distinguishes this history from all others. */
-  constructor(app: string, epoch: string, config: WatchConfig, endpointRules: EndpointRules) {
+  constructor(app: string, epoch: string, config: WatchConfig, question: Question = {}) {
     assert(config.historyMax >= 1, "some history is kept");
     this.app = app;
     this.#epoch = epoch;
     this.#config = config;
-    this.#endpointRules = endpointRules;
+    // Released callers of a watch use the whole list, and must not get a lost region beside a live one.
+    this.#question = { ...question, omitsLost: true };
   }
 
   /** The position after the latest change. */
@@ -74,27 +86,42 @@ export class AppWatch {
   }
 
   /**
-   * Takes the app's new state, and notes an event for each region that differs. All of them have the new endpoints, so that a machine
-   * that changes its region is never missing. `unknown` names the regions that may have an app that no region has told.
+   * Takes the app's new state, and notes an event for each region that differs. All of them have the new list, so that a machine that
+   * changes its region is never missing.
    */
-  update(regions: readonly PlacedRegion[], unknown?: readonly Missing[]): void {
-    const [before, wasUnknown] = [this.#regions, this.#unknown !== undefined];
-    const isAsBefore = regions.length === before.size && regions.every((it) => before.get(it.region) === it);
-    if (isAsBefore && unknown === this.#unknown) return;
-    this.#regions = new Map(regions.map((placed) => [placed.region, placed]));
-    this.#unknown = unknown;
+  update(known: Known, at: Viewpoint): void {
+    const { regions, missing, result, complete } = known.placement;
+    const before = { regions: this.#regions, isUnknown: this.#unknown !== undefined, listed: this.#listed };
+    const changed = regions.filter((placed) => !isSame(before.regions.get(placed.region), placed));
+    const grounds = [[regions, missing].map(namesOf), result, complete, known.isBlind, at.places && [...at.places]];
+    const isAsBefore = changed.length === 0 && isEqual(grounds, this.#grounds);
+    const list = isAsBefore ? undefined : callerList(known, this.#question, at);
+    const order = list === undefined ? [...before.regions.keys()] : namesOf(list.regions);
+    // Regions that the question does not select come last.
+    const placeOf = ({ region }: PlacedRegion): number =>
+      order.includes(region) ? order.indexOf(region) : order.length;
+    this.#regions = new Map(regions.toSorted((a, b) => placeOf(a) - placeOf(b)).map((it) => [it.region, it]));
+    this.#unknown = result === "unknown" ? missing : undefined;
     this.#snapshot = undefined;
-    const changed = regions.filter((placed) => !isSame(before.get(placed.region), placed));
-    const gone = [...before.keys()].filter((region) => !this.#regions.has(region));
+    if (list === undefined) return;
+    const wasComplete = this.#isComplete ?? list.complete;
+    [this.#grounds, this.#isComplete] = [grounds, list.complete];
+    this.#listed = JSON.stringify({ endpoints: list.endpoints, complete: list.complete }).slice(1, -1);
+    const gone = [...before.regions.keys()].filter((region) => !this.#regions.has(region));
+    const events = [...changed.map((region) => ({ region })), ...gone.map((region) => ({ gone: region }))];
+    const snapshot = (): WatchLine => this.snapshot();
     // `gone` would say that the app has left its region, and no other event says that it has become absent.
-    if (wasUnknown !== (unknown !== undefined) && changed.length === 0) return this.#note([() => this.snapshot()]);
-    const all = [...changed.map((region) => ({ region })), ...gone.map((region) => ({ gone: region }))];
-    if (all.length === 0) return;
-    const endpoints = this.#endpoints();
-    // Each event repeats the endpoints, so those of many regions would be many states.
-    const repeatedChars = all.length === 1 ? 0 : (all.length - 1) * JSON.stringify(endpoints).length;
-    if (repeatedChars > this.#config.historyCharsMax) return this.#note([() => this.snapshot()]);
-    this.#note(all.map((what) => () => lineOf({ ...what, token: this.token, ...endpoints })));
+    if (before.isUnknown !== (this.#unknown !== undefined) && changed.length === 0) return this.#note([snapshot]);
+    // Each event repeats the list, so those of many regions would be many states.
+    if ((events.length - 1) * this.#listed.length > this.#config.historyCharsMax) return this.#note([snapshot]);
+    // Readers append a new region to those that they have, and released ones take `complete` only from a snapshot.
+    const appended = [...new Set([...before.regions.keys(), ...namesOf(changed)])].filter((it) => !gone.includes(it));
+    const isUntold =
+      !isEqual(appended, [...this.#regions.keys()]) ||
+      wasComplete !== list.complete ||
+      (events.length === 0 && before.listed !== this.#listed);
+    const lines = events.map((what) => () => this.#withList({ ...what, token: this.token }));
+    if (isUntold || lines.length > 0) this.#note(isUntold ? [...lines, snapshot] : lines);
   }
 
   /** Forgets the oldest changes beyond this size. */
@@ -107,6 +134,7 @@ export class AppWatch {
   #note(changes: readonly (() => WatchLine)[]): void {
     for (const lineOfChange of changes) {
       this.#changes++;
+      this.#snapshot = undefined;
       const line = lineOfChange();
       this.#history.push(line);
       this.#historyChars += line.text.length;
@@ -116,23 +144,14 @@ export class AppWatch {
   }
 
   snapshot(): WatchLine {
-    const unknown = this.#unknown === undefined ? {} : { missing: this.#unknown };
-    return (this.#snapshot ??= lineOf({
-      snapshot: { app: this.app, regions: this.#sorted(), ...this.#endpoints(), ...unknown },
-      token: this.token,
-    }));
+    if (this.#snapshot !== undefined) return this.#snapshot;
+    const { text } = this.#withList({ app: this.app, regions: [...this.#regions.values()], missing: this.#unknown });
+    return (this.#snapshot = { text: `{"snapshot":${text},"token":${JSON.stringify(this.token)}}` });
   }
 
-  #sorted(): PlacedRegion[] {
-    const rank = ({ contact }: PlacedRegion): number => Number(contact === "lost");
-    return [...this.#regions.values()].sort((a, b) => rank(a) - rank(b) || (a.region < b.region ? -1 : 1));
-  }
-
-  /** A watch has no order of distance, so its callers use the whole list, and must not get a lost region beside a live one. */
-  #endpoints(): Endpoints {
-    const endpoints =
-      this.#unknown === undefined ? endpointsIn(this.#sorted(), this.#endpointRules, endpointsToUse) : undefined;
-    return endpoints === undefined ? {} : { endpoints };
+  /** The list is the longest part, and becomes text only once. */
+  #withList(fields: object): WatchLine {
+    return { text: `${JSON.stringify(fields).slice(0, -1)},${this.#listed}}` };
   }
 
   /** The events since `token`, or a snapshot. */
@@ -147,6 +166,10 @@ export class AppWatch {
     if (missed > this.#history.length) return [lineOf({ lagged: missed }), this.snapshot()];
     return missed === 0 ? [] : this.#history.slice(-missed);
   }
+}
+
+function namesOf(all: readonly { readonly region: string }[]): string[] {
+  return all.map(({ region }) => region);
 }
 
 function lineOf(event: WatchEvent): WatchLine {

@@ -112,6 +112,8 @@ export interface RegionPart {
   readonly short?: true;
   /** More than 0 while the agent has not caught up with its region, or with a worker that has a machine of the app. */
   readonly age_ms?: number;
+  /** Set if `age_ms` is only that of these workers. */
+  readonly late_workers?: readonly string[];
 }
 
 /** An app in all regions, as a router tells it. */

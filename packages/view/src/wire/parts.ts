@@ -1,16 +1,19 @@
 /** What a feed has to know of a part, whether a region or a router tells it, and its form with short records. */
-import type { EndpointRules, MachineRow, Moves, RegionMachines } from "@patina/endpoints";
+import {
+  ENDPOINT_COLUMNS,
+  type EndpointRules,
+  type MachineRow,
+  type Moves,
+  type RegionMachines,
+} from "@patina/endpoints";
 import type { AnyPart } from "./messages.js";
 
 /** The columns of short records, in lower case. */
 export type Columns = ReadonlySet<string>;
 
-/** A table need not have them all. `state` orders the machines, and `weight` is for their share of the traffic. */
-const USUAL_COLUMNS = ["id", "state", "tags", "weight", "worker"];
-
 /** All that a list of endpoints with these rules reads of a row. */
 export function columnsOf({ addressColumn, only }: EndpointRules): Columns {
-  return new Set([...USUAL_COLUMNS, addressColumn, ...Object.keys(only)].map((name) => name.toLowerCase()).sort());
+  return new Set([...ENDPOINT_COLUMNS, addressColumn, ...Object.keys(only)].map((name) => name.toLowerCase()).sort());
 }
 
 export function hasColumns(columns: Columns, wanted: Columns): boolean {

@@ -2,12 +2,20 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { isIpv6, parseAddress } from "./address.js";
-import { defaultEndpointRules, type Endpoint, endpointsToUse, listMachines, type MachineRow } from "./endpoint-list.js";
+import {
+  defaultEndpointRules,
+  type ListedMachine,
+  listMachines,
+  type MachineRow,
+  type RegionMachines,
+} from "./judge.js";
 
 const machine = (id: string, worker: string, more: MachineRow = {}): MachineRow => {
   return { id, worker, state: "started", address: "10.0.0.1:80", ...more };
 };
-const idsOf = (endpoints: readonly Endpoint[]): string[] => endpoints.map(({ id, health }) => `${id} ${health}`);
+const idsOf = (endpoints: readonly ListedMachine[]): string[] => endpoints.map(({ id, health }) => `${id} ${health}`);
+const usedIn = (regions: readonly RegionMachines[]): ListedMachine[] =>
+  listMachines(regions, defaultEndpointRules).filter(({ isUsed }) => isUsed);
 
 describe("endpoints", () => {
   test("are the started machines with an address", () => {
@@ -17,7 +25,9 @@ describe("endpoints", () => {
       machine("c", "w-1", { address: "" }),
       { id: 7n, address: "db.internal" },
     ];
-    expect(endpointsToUse([{ region: "iad", instances }], defaultEndpointRules)).toEqual([
+    expect(
+      usedIn([{ region: "iad", instances }]).map(({ row: _row, isStarted: _started, isUsed: _used, ...rest }) => rest),
+    ).toEqual([
       { id: "a", region: "iad", host: "10.0.0.1", port: 80, worker: "w-1", health: "passing" },
       { id: "7", region: "iad", host: "db.internal", health: "passing" },
     ]);
@@ -28,9 +38,9 @@ describe("endpoints", () => {
     const [one, all] = [{ "w-1": "dead" } as const, { "w-1": "dead", "w-2": "left" } as const];
     const regions = [{ region: "iad", instances, hosts: { worker: one } }];
     expect(idsOf(listMachines(regions, defaultEndpointRules))).toEqual(["a critical", "b passing"]);
-    expect(idsOf(endpointsToUse(regions, defaultEndpointRules))).toEqual(["b passing"]);
+    expect(idsOf(usedIn(regions))).toEqual(["b passing"]);
     const none = [{ region: "iad", instances, hosts: { worker: all } }];
-    expect(idsOf(endpointsToUse(none, defaultEndpointRules))).toEqual(["a critical", "b critical"]);
+    expect(idsOf(usedIn(none))).toEqual(["a critical", "b critical"]);
   });
 
   test("name the worker by the column that the region says", () => {

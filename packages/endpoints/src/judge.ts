@@ -1,8 +1,6 @@
-/**
- * The list of an app's endpoints: where its machines can be reached, and whether their workers run. HTTP answers, watches and the DNS all
- * read this list, so they never contradict each other.
- */
+/** Judges each machine of an app: where it can be reached, whether it passes, and whether it may get traffic. No caller is known here. */
 import { type Address, parseAddress } from "./address.js";
+import type { Whereabouts } from "./fields.js";
 import type { MachineRow } from "./labels.js";
 import { type Moves, placesOf } from "./move-notes.js";
 import { failedCheck, isLastResort, type Out, type Reason, REASON_TEXTS, reasonOf } from "./out.js";
@@ -39,49 +37,20 @@ export interface EndpointRules {
 
 export const defaultEndpointRules: EndpointRules = { addressColumn: "address", only: { state: "started" } };
 
-export interface Endpoint {
-  /** The machine's `id`, or else its address. */
-  readonly id: string;
-  readonly region: string;
-  /** An IP address or a host name. */
-  readonly host: string;
-  readonly port?: number;
-  readonly worker?: string;
-  /** `critical`: nothing vouches for the machine, for example because its worker is down. */
-  readonly health: "passing" | "critical";
-}
-
 /** Regions that fell silent within this time of each other are equally likely to run. */
 const LOST_TOGETHER_MS = 10_000;
 
 /** The column that names the worker in tables that do not say which one does. */
 export const WORKER_COLUMN = "worker";
 
-/**
- * The endpoints to use, in the regions' order. Critical ones are left out. If none passes, those of silent workers and registrars are used:
- * a wrong address costs one failed connection, an empty list an outage.
- */
-export function endpointsToUse(regions: readonly RegionMachines[], rules: EndpointRules): readonly Endpoint[] {
-  return toUse(judgeAll(regions, rules).filter((it) => it.isStarted)).map(({ endpoint }) => endpoint);
-}
-
-/** For callers that follow the order: the endpoints to use, and behind them those of lost regions. */
-export function endpointsByRank(regions: readonly RegionMachines[], rules: EndpointRules): readonly Endpoint[] {
-  const started = judgeAll(regions, rules).filter((it) => it.isStarted);
-  const isLast = ({ reason }: Judged): boolean => reason === "region-lost";
-  return [...toUse(started).filter((it) => !isLast(it)), ...started.filter(isLast)].map((it) => it.endpoint);
-}
-
-/** Whether `endpointsByRank` has it. */
-export function isRanked({ isUsed, reason }: ListedMachine): boolean {
-  return isUsed || reason === "region-lost";
-}
-
-export interface ListedMachine extends Endpoint {
+export interface ListedMachine extends Whereabouts {
   readonly row: MachineRow;
   /** The row has the values that the rules ask for. */
   readonly isStarted: boolean;
-  /** `endpointsToUse` has it. */
+  /**
+   * It may get traffic. Critical machines may not, unless none passes: then those of silent workers, registrars and regions may, since a
+   * wrong address costs one failed connection, and an empty list an outage.
+   */
   readonly isUsed: boolean;
   /** Why it is critical. */
   readonly reason?: Reason;
@@ -140,7 +109,7 @@ interface PlacedMachine {
 }
 
 interface Judged {
-  readonly endpoint: Endpoint;
+  readonly endpoint: Whereabouts;
   readonly row: MachineRow;
   readonly isStarted: boolean;
   readonly reason: Reason | undefined;
@@ -189,7 +158,7 @@ function judge(place: PlacedMachine, out: Out | undefined, rules: EndpointRules)
   if (address === undefined) return undefined;
   const { host, port } = address;
   const { id, worker, reason } = standingOf(place, out, rules);
-  const endpoint: Endpoint = {
+  const endpoint: Whereabouts = {
     id,
     region,
     host,

@@ -1,9 +1,11 @@
 /** The rule for shares. `2/10` is a region's passing and counted machines, the nearest region first. L is lost, and U unheard. */
-import { defaultEndpointRules, type MachineRow } from "@patina/endpoints";
+import { defaultEndpointRules, listMachines, type MachineRow } from "@patina/endpoints";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { PlacedRegion } from "./merge.js";
-import { type Caller, steer, type Steering } from "./steer.js";
+import { type CallerList, callerList, machineShares, type Question, type Viewpoint } from "./caller-list.js";
+
+type Caller = Question & Viewpoint;
 
 const NAMES = ["a", "b", "c"];
 const places = new Map(NAMES.map((name, at) => [name, { lat: 0, lon: 10 * at }]));
@@ -12,7 +14,13 @@ const unspilled: Caller = { ...caller, rules: defaultEndpointRules };
 
 function rows(region: string, kind: string, count: number, more: MachineRow = {}): MachineRow[] {
   return Array.from({ length: count }, (_, n) => {
-    return { id: `${region}-${kind}${n}`, state: "started", address: "10.0.0.1:80", worker: kind, ...more };
+    return {
+      id: `${region}-${kind}${n}`,
+      state: "started",
+      address: `${region}-${kind}:${n + 1}`,
+      worker: kind,
+      ...more,
+    };
   });
 }
 
@@ -44,7 +52,9 @@ function fleet(text: string, kind = "failing"): PlacedRegion[] {
   });
 }
 
-const steered = (regions: readonly PlacedRegion[], by = caller): Steering => steer({ regions, missing: [] }, by);
+const steered = (regions: readonly PlacedRegion[], by = caller): CallerList =>
+  callerList({ placement: { app: "web", result: "found", complete: true, regions, missing: [] } }, by, by);
+const withShare = ({ regions }: CallerList) => regions.filter(({ seats }) => seats > 0).flatMap(machineShares);
 
 function percents(regions: readonly PlacedRegion[], by = caller): string {
   const shares = steered(regions, by).regions.toSorted((a, b) => a.region.localeCompare(b.region));
@@ -89,6 +99,11 @@ test.each([
   expect(percents(fleet(regions), unspilled)).toBe(shares);
 });
 
+test("expired registrations with the address of a passing machine spill nothing", () => {
+  const expired = rows("a", "failing", 8, { state: "stopped", address: "a-up:1" });
+  expect(percents([placed("a", [...rows("a", "up", 2), ...expired]), placed("b", rows("b", "up", 4))])).toBe("100 0");
+});
+
 test("a lost region whose machines are forgotten counts as large as the largest one", () => {
   const forgotten = placed("a", [], { class: "serving", source: "index", grade: "expired", contact: "lost" });
   expect(percents([forgotten, ...fleet("0/0 2/2 100/100").slice(1)], unspilled)).toBe("0 4 96");
@@ -106,15 +121,15 @@ test("a region's machines divide its share by weight, from a column or a tag", (
   const instances = [{ weight: 90 }, { tags: "blue,patina.weight=8" }, { weight: 0 }, { weight: "heavy" }].map(
     (more, n) => rows(`m${n}`, "up", 1, more)[0] ?? {},
   );
-  expect([...steered([placed("a", instances)]).machines.values()]).toEqual([0.9, 0.08, 0.01, 0.01]);
+  expect(steered([placed("a", instances)]).endpoints?.map(({ share }) => share)).toEqual([0.9, 0.08, 0.01, 0.01]);
 });
 
 test("a silent former primary gets nothing while any machine passes, also in its own region", () => {
   const former = placed("a", rows("a", "silent", 1, { tags: "primary" }));
   const primary = { ...caller, tags: ["primary"] };
-  for (const by of [primary, { ...primary, within: { region: "a" } }]) {
-    expect(steered([former, placed("b", rows("b", "up", 1))], by).machines.size).toBe(0);
-    expect(steered([former], by).machines.size).toBe(1);
+  for (const by of [primary, { ...primary, regions: ["a"] }]) {
+    expect(steered([former, placed("b", rows("b", "up", 1))], by).endpoints).toEqual([]);
+    expect(withShare(steered([former], by))).toHaveLength(1);
   }
 });
 
@@ -139,13 +154,15 @@ test("a drained or stopped machine never gets a share, and shares add up", () =>
         );
         return placed(NAMES[at] ?? "", instances, { grade, ...(verdict && { contact: verdict }) });
       });
-      const { machines, listed } = steered(regions, { ...by, tags: wanted });
-      for (const [{ row }, share] of machines) {
-        expect(["up", "silent", "gone"]).toContain(row["worker"]);
+      const machines = withShare(steered(regions, { ...by, tags: wanted }));
+      for (const { worker, share } of machines) {
+        expect(["up", "silent", "gone"]).toContain(worker);
         expect(share).toBeGreaterThan(0);
       }
-      const canServe = listed.some(({ isUsed, row }) => isUsed && wanted.every((tag) => row["tags"] === tag));
-      expect([...machines.values()].reduce((sum, share) => sum + share, 0)).toBeCloseTo(Number(canServe), 9);
+      const canServe = listMachines(regions, by.rules).some(
+        ({ isUsed, row }) => isUsed && wanted.every((tag) => row["tags"] === tag),
+      );
+      expect(machines.reduce((sum, { share }) => sum + share, 0)).toBeCloseTo(Number(canServe), 9);
     }),
     { numRuns: 1000 },
   );

@@ -1,0 +1,87 @@
+/**
+ * The fields of an endpoint. Its type, its schema in the HTTP API and the columns of short records all follow from this table, so a
+ * field that has `read` needs no other line on the agents' side.
+ */
+import { type MachineRow, tagsOf, weightOf, WEIGHTS } from "./labels.js";
+
+/** The types of values, by the names that the table uses. */
+export interface FieldKinds {
+  readonly text: string;
+  readonly texts: readonly string[];
+  readonly whole: number;
+  readonly number: number;
+  readonly health: "passing" | "critical";
+}
+
+export type Field = {
+  [Kind in keyof FieldKinds]: {
+    readonly kind: Kind;
+    readonly isRequired?: true;
+    readonly about: string;
+    /** The columns that it is made of, in lower case. A table need not have them. */
+    readonly columns?: readonly string[];
+    /** For a field that depends on the row alone. Undefined leaves it out. */
+    readonly read?: (row: MachineRow) => FieldKinds[Kind] | undefined;
+  };
+}[keyof FieldKinds];
+
+export const ENDPOINT_FIELDS = {
+  id: { kind: "text", isRequired: true, about: "The machine's id, or else its address.", columns: ["id"] },
+  region: { kind: "text", isRequired: true, about: "The region in which it runs." },
+  host: { kind: "text", isRequired: true, about: "An IP address or a host name." },
+  port: { kind: "whole", about: "Absent if its address has none." },
+  worker: { kind: "text", about: "The worker on which it runs.", columns: ["worker"] },
+  health: {
+    kind: "health",
+    isRequired: true,
+    about: "`critical`: the machine's worker, registrar or region is silent.",
+    columns: ["state"],
+  },
+  tags: {
+    kind: "texts",
+    about: "Absent if it has none.",
+    columns: ["tags"],
+    read: (row) => {
+      const tags = tagsOf(row);
+      return tags.length === 0 ? undefined : tags;
+    },
+  },
+  weight: {
+    kind: "number",
+    about: "Counts within its region. Absent if it is 1.",
+    columns: ["weight", "tags"],
+    read: (row) => {
+      const weight = weightOf(row);
+      return weight === WEIGHTS.usual ? undefined : weight;
+    },
+  },
+  share: {
+    kind: "number",
+    about:
+      "Its part of the traffic, from 0 to 1. Only while weights differ or several regions share the traffic, and not with `nearest`.",
+  },
+} as const satisfies Record<string, Field>;
+
+type Fields = typeof ENDPOINT_FIELDS;
+type NamesWith<Trait> = { [Name in keyof Fields]: Fields[Name] extends Trait ? Name : never }[keyof Fields];
+type ValuesOf<Names extends keyof Fields> = { readonly [Name in Names]: FieldKinds[Fields[Name]["kind"]] };
+
+export type Endpoint = ValuesOf<NamesWith<{ isRequired: true }>> & Partial<ValuesOf<keyof Fields>>;
+
+/** What is known of a machine before any caller asks: where it is, and whether it passes. */
+export type Whereabouts = Omit<Endpoint, NamesWith<{ read: unknown }> | "share">;
+
+const FIELDS: readonly (readonly [string, Field])[] = Object.entries(ENDPOINT_FIELDS);
+const READERS = FIELDS.flatMap(([name, { read }]) => (read === undefined ? [] : [[name, read] as const]));
+
+/** Every column that some field reads. */
+export const ENDPOINT_COLUMNS: readonly string[] = [...new Set(FIELDS.flatMap(([, { columns = [] }]) => columns))];
+
+export function endpointOf(whereabouts: Whereabouts, row: MachineRow): Endpoint {
+  const ofRow: Record<string, unknown> = {};
+  for (const [name, read] of READERS) {
+    const value = read(row);
+    if (value !== undefined) ofRow[name] = value;
+  }
+  return { ...whereabouts, ...ofRow };
+}

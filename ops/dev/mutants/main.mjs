@@ -2,7 +2,7 @@
  * `npm run mutants`: plants one bug at a time in a copy of the packages, and runs the test that must catch it. Fails if a bug
  * survives. `npm run mutants -- tombstone` selects the bugs with that word in their name or test.
  */
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import ts from "typescript";
@@ -12,6 +12,8 @@ import { patch } from "./patch.mjs";
 import { PLANTED } from "./planted.mjs";
 
 const DEADLINE_MS = 600_000;
+/** These tests start agents, which run the bundled programs. */
+const WITH_AGENTS = /^ops\/(e2e|scenarios\/src\/year)\//;
 
 /** Writes a source file and its compiled file, because child processes and other packages run the compiled one. */
 function write(home, file, source) {
@@ -62,6 +64,7 @@ async function run(mutants) {
       const original = readFileSync(join(root, mutant.file), "utf8");
       const startedAt = performance.now();
       write(home, mutant.file, patch(original, mutant));
+      if (WITH_AGENTS.test(mutant.test)) execFileSync(process.execPath, ["ops/dev/build/bundle.mjs"], { cwd: home });
       const complaint = await complaintOf(home, [mutant.test], mutant.env);
       write(home, mutant.file, original);
       const isCaught = complaint !== undefined && (mutant.complaint?.test(complaint) ?? true);

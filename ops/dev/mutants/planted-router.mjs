@@ -63,9 +63,9 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a region whose machines are unknown seems to have none",
-    file: `${ROUTER}/merge.ts`,
-    from: "endpoints.length === 0 && regions.some(",
-    to: "endpoints.length < 0 && regions.some(",
+    file: `${ROUTER}/caller-list.ts`,
+    from: "(!isTold && !serves)",
+    to: "false",
     test: RESOLVE,
   },
   {
@@ -113,8 +113,8 @@ export const PLANTED_ROUTER = [
   {
     name: "a worker without a router denies an app in a far region",
     file: "packages/features/src/dns/names.ts",
-    from: "hasNamedGaps && !missing.some(isAsked)",
-    to: "!missing.some(isAsked)",
+    from: "if (!isTold) return UNKNOWN;",
+    to: "",
     test: "packages/features/src/dns/names.test.ts",
   },
   {

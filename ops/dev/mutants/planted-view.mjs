@@ -6,6 +6,7 @@ const LARGE = `${VIEW}/large-apps.test.ts`;
 const SHARES = `${VIEW}/shares.test.ts`;
 const CATALOG = `${VIEW}/catalog/catalog.test.ts`;
 const FLEETS = "ops/sim/src/tiers/run/few-tier-seeds.test.ts";
+const TRAFFIC = "ops/e2e/src/placement/traffic.network.proof.test.ts";
 
 export const PLANTED_VIEW = [
   {
@@ -182,5 +183,29 @@ export const PLANTED_VIEW = [
     from: "const NAMES_PART = 0.1;",
     to: "const NAMES_PART = 1;",
     test: SHARES,
+  },
+  {
+    name: "traffic: a watch sorts its regions by name",
+    file: `${VIEW}/watch/app-watch.ts`,
+    from: "endpoints: list.endpoints, complete",
+    to: "endpoints: list.endpoints?.toSorted((a, b) => a.region.localeCompare(b.region)), complete",
+    test: TRAFFIC,
+    complaint: /'watch of plain at/,
+  },
+  {
+    name: "traffic: a watch has no shares",
+    file: `${VIEW}/watch/app-watch.ts`,
+    from: "endpoints: list.endpoints, complete",
+    to: "endpoints: list.endpoints?.map((it) => ({ ...it, share: undefined })), complete",
+    test: TRAFFIC,
+    complaint: /'watch of web at/,
+  },
+  {
+    name: "traffic: the first heartbeat at a restarted router outranks the distance",
+    file: "packages/placement/src/plan.ts",
+    from: "    rttRank(view.rttMs?.(ask.region)),",
+    to: '    Number(ask.grade !== "fresh"), rttRank(view.rttMs?.(ask.region)),',
+    test: TRAFFIC,
+    complaint: /'\S+ of \w+ at global-1/,
   },
 ];

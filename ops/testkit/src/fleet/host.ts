@@ -196,6 +196,11 @@ export class Host extends Agent {
     this.#computer.freeDisk();
   }
 
+  /** Whether its agent runs an earlier release. */
+  get isEarlier(): boolean {
+    return this.command[1] !== agentCommand(this.role, this.config, this.#installed)[1];
+  }
+
   /** Restarts the agent of an earlier release as today's. */
   async upgrade(settings?: Settings): Promise<void> {
     this.command = agentCommand(this.role, this.config, this.#installed);

@@ -18,9 +18,12 @@ export interface NewMachine {
   readonly worker: Host;
   /** Default: the app's name and a number. */
   readonly id?: string;
+  /** Default: 1. */
+  readonly weight?: number;
 }
 
-export interface Machine extends Required<NewMachine> {
+export interface Machine extends NewMachine {
+  readonly id: string;
   /** No other machine of the fleet has it. */
   readonly ip: string;
   /** `HOST:PORT`, as in its row. */
@@ -66,7 +69,16 @@ export class Machines {
   /** Writes the rows of running machines, as their workers do again after a loss. */
   async register(machines: readonly Machine[]): Promise<void> {
     await inBatches(machines, async (worker, batch) => {
-      const body = batch.map(({ id, app, address }) => ({ id, app, address, worker: worker.name, state: "started" }));
+      const body = batch.map(({ id, app, address, weight }) => {
+        return {
+          id,
+          app,
+          address,
+          worker: worker.name,
+          state: "started",
+          ...(weight && { tags: `patina.weight=${weight}` }),
+        };
+      });
       await worker.client.request("/v1/tables/machines/rows", { method: "PUT", body });
       for (const machine of batch) this.#lifeOf(machine).registeredMs = performance.now();
     });
@@ -112,12 +124,12 @@ export class Machines {
       this.#lives.set(machine, { machine, registeredMs: performance.now(), endedMs: Infinity });
   }
 
-  #create({ app, worker, id }: NewMachine): Machine {
+  #create({ app, worker, id, weight }: NewMachine): Machine {
     const n = this.#lives.size + 1;
     assert(n <= MACHINES_MAX, "every machine has an address of its own");
     const ip = `127.${1 + (n >> 16)}.${(n >> 8) & 255}.${n & 255}`;
     const address = `${n % NAMED_EVERY === 0 ? hostNameOf("machine", ip) : ip}:${PORT}`;
-    const machine = { id: id ?? `${app}-${n}`, app, worker, ip, address };
+    const machine = { id: id ?? `${app}-${n}`, app, worker, ip, address, ...(weight && { weight }) };
     this.#lives.set(machine, { machine, registeredMs: Infinity, endedMs: Infinity });
     return machine;
   }

@@ -10,6 +10,12 @@ import { DNS_DOMAIN, type Host } from "./host.js";
 import { type Settings, withSettings } from "./settings.js";
 
 const LOCATIONS: Readonly<Record<string, string>> = { iad: "38.9,-77.5", fra: "50,8.6", syd: "-33.9,151.2" };
+/** For each region with a location, the regions by their distance from it. */
+export const NEAREST_FIRST: Readonly<Record<string, readonly string[]>> = {
+  iad: ["iad", "fra", "syd"],
+  fra: ["fra", "iad", "syd"],
+  syd: ["syd", "iad", "fra"],
+};
 
 export class Provisioning {
   /** The operator's directory of the fleet. */

@@ -6,6 +6,8 @@ export interface Packets {
   /** Only the direction to the other hosts. Default: both. */
   readonly oneWay?: boolean;
   readonly protocol?: "tcp" | "udp";
+  /** Only packets to this port, so connections that are opened in the other direction work on. */
+  readonly toPort?: number;
   /** Only larger packets, counted with their IP header, as behind a tunnel with this MTU. */
   readonly aboveBytes?: number;
   /** Only this share of them, at random. */
@@ -17,7 +19,7 @@ export function dropRules(
   these: readonly string[],
   those: readonly string[] | undefined,
   allHosts: string,
-  { oneWay = false, protocol, aboveBytes, percent }: Packets,
+  { oneWay = false, protocol, toPort, aboveBytes, percent }: Packets,
 ): string[] {
   if (these.length === 0 || those?.length === 0) return [];
   const near = (field: string): string => `ip ${field} ${setOf(these)}`;
@@ -26,6 +28,7 @@ export function dropRules(
   const ways = [`${near("saddr")} ${far("daddr")}`, ...(oneWay ? [] : [`${far("saddr")} ${near("daddr")}`])];
   const kind = [
     ...(protocol === undefined ? [] : [`ip protocol ${protocol}`]),
+    ...(toPort === undefined ? [] : [`th dport ${toPort}`]),
     ...(aboveBytes === undefined ? [] : [`ip length > ${aboveBytes}`]),
     ...(percent === undefined ? [] : [`numgen random mod 100 < ${percent}`]),
   ];

@@ -5,6 +5,8 @@ import type { Ask, Question } from "./probe.js";
 
 /** Each machine is the first one of an answer in turn, so any two full turns have all of them. */
 const TURNS = 2;
+/** Of one answer. */
+const RECORDS_MAX = 16;
 
 /** `APP.all.DOMAIN`. */
 export function askDns(question: Question): Ask {
@@ -16,16 +18,9 @@ export function askDnsForNearest(question: Question): Ask {
   return askFor(question.app, question, true);
 }
 
-function askFor(name: string, { host, answerWithinMs }: Question, isOfOneRegion: boolean): Ask {
-  const query = async (): Promise<readonly { address: string; ttl: number }[] | undefined> => {
-    const resolver = new Resolver({ timeout: answerWithinMs, tries: 1 }); // A new one has no cached answer.
-    resolver.setServers([host.dns]);
-    return resolver.resolve4(`${name}.${DNS_DOMAIN}`, { ttl: true }).catch((thrown: unknown) => {
-      const { code } = thrown as NodeJS.ErrnoException;
-      if (code !== NODATA && code !== NOTFOUND) throw thrown;
-      return code === NODATA ? [] : undefined;
-    });
-  };
+function askFor(name: string, question: Question, isOfOneRegion: boolean): Ask {
+  const query = async () =>
+    recordsOf(question, async (resolver) => resolver.resolve4(`${name}.${DNS_DOMAIN}`, { ttl: true }));
   let cachedMs = 0;
   return async (running) => {
     const seen = new Set<string>();
@@ -44,6 +39,36 @@ function askFor(name: string, { host, answerWithinMs }: Question, isOfOneRegion:
       for (const { address } of records) seen.add(address);
       if (expected.every(({ ip }) => seen.has(ip))) break;
     }
-    return { endpoints: [...seen], cachedMs, isOfOneRegion, omitsLost: true };
+    const traffic = { parts: new Map([...seen].map((ip) => [ip, 1])), hasNoWeights: true };
+    return { endpoints: [...seen], cachedMs, isOfOneRegion, omitsLost: true, ...(isOfOneRegion && { traffic }) };
   };
+}
+
+/** The SRV records of `APP.DOMAIN`, which HAProxy uses. */
+export function askSrv(question: Question): Ask {
+  return async () => {
+    const found = await recordsOf(question, async (resolver) => {
+      const records = await resolver.resolveSrv(`${question.app}.${DNS_DOMAIN}`);
+      return Promise.all(
+        records.map(async ({ name, weight }) => [(await resolver.resolve4(name))[0] ?? name, weight] as const),
+      );
+    });
+    const parts = new Map(found);
+    const form = { isOfOneRegion: true, omitsLost: true, isCut: parts.size === RECORDS_MAX };
+    return { endpoints: [...parts.keys()], isAbsent: found === undefined, traffic: { parts }, ...form };
+  };
+}
+
+/** Undefined for a name that does not exist. */
+async function recordsOf<T>(
+  { host, answerWithinMs }: Question,
+  ask: (resolver: Resolver) => Promise<T[]>,
+): Promise<T[] | undefined> {
+  const resolver = new Resolver({ timeout: answerWithinMs, tries: 1 }); // A new one has no cached answer.
+  resolver.setServers([host.dns]);
+  return ask(resolver).catch((thrown: unknown) => {
+    const { code } = thrown as NodeJS.ErrnoException;
+    if (code !== NODATA && code !== NOTFOUND) throw thrown;
+    return code === NODATA ? [] : undefined;
+  });
 }

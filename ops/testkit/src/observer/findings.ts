@@ -12,6 +12,8 @@ export interface Finding {
   readonly dead: readonly string[];
   /** Machines that it left out while they ran. */
   readonly missing: readonly string[];
+  /** The different ways in which it sent traffic to a wrong region, or in wrong shares. */
+  readonly misrouted: readonly string[];
   readonly falseAges: number;
   readonly falseAbsences: number;
   /** The age of the oldest change that an answer lacked, or the longest time without an answer. */
@@ -27,6 +29,8 @@ export interface Report {
   readonly dead: number;
   /** The number of different endpoints that any answer left out. */
   readonly missing: number;
+  /** The number of questions with an answer that sent traffic to a wrong region, or in wrong shares. */
+  readonly misrouted: number;
   /** The time during which at least one question had no answer. */
   readonly silentSeconds: number;
   /** The number of answers that lacked a write, although it was older than the age that they stated. */
@@ -41,6 +45,7 @@ export interface Report {
 export const FLAWLESS: Report = {
   dead: 0,
   missing: 0,
+  misrouted: 0,
   silentSeconds: 0,
   falseAges: 0,
   falseAbsences: 0,
@@ -53,6 +58,7 @@ export interface Verdict {
   readonly missing: readonly string[];
   /** Those of both lists whose write is older than the answer's stated age. */
   readonly olderThanAge?: readonly string[];
+  readonly misrouted?: string | undefined;
   readonly isFalselyAbsent?: boolean;
   /** The age of the oldest start or end that the answer lacks. */
   readonly lateMs?: number;
@@ -72,6 +78,7 @@ export type Subject = Pick<Finding, "interface" | "host" | "app">;
 interface Tally {
   readonly dead: Set<string>;
   readonly missing: Set<string>;
+  readonly misrouted: Set<string>;
   readonly silences: Span[];
   wrongMs: number;
   lateMs: number;
@@ -80,6 +87,7 @@ interface Tally {
   error?: string;
 }
 
+/** Whether the answer has exactly the running machines. */
 export function isRight({ dead, missing, error }: Verdict): boolean {
   return dead.length + missing.length === 0 && error === undefined;
 }
@@ -89,10 +97,11 @@ export class Findings {
 
   /** The verdict counts for the whole span. `subject` is the same object for all verdicts on a question. */
   add(subject: Subject, verdict: Verdict, span: Span): void {
-    if (isRight(verdict)) return;
+    if (isRight(verdict) && verdict.misrouted === undefined) return;
     const tally: Tally = this.#tallies.get(subject) ?? {
       dead: new Set(),
       missing: new Set(),
+      misrouted: new Set(),
       silences: [],
       wrongMs: 0,
       lateMs: 0,
@@ -102,6 +111,7 @@ export class Findings {
     this.#tallies.set(subject, tally);
     for (const id of verdict.dead) tally.dead.add(id);
     for (const id of verdict.missing) tally.missing.add(id);
+    if (verdict.misrouted !== undefined) tally.misrouted.add(verdict.misrouted);
     tally.falseAges += Math.sign(verdict.olderThanAge?.length ?? 0);
     tally.falseAbsences += Number(verdict.isFalselyAbsent === true);
     tally.lateMs = Math.max(tally.lateMs, verdict.lateMs ?? 0);
@@ -115,14 +125,16 @@ export class Findings {
 
   report(): Report {
     const findings = [...this.#tallies].map(([subject, tally]): Finding => {
-      const { dead, missing, silences, wrongMs, falseAges, falseAbsences, error } = tally;
+      const { dead, missing, misrouted, silences, wrongMs, falseAges, falseAbsences, error } = tally;
       const lateMs = silences.reduce((most, { fromMs, toMs }) => Math.max(most, toMs - fromMs), tally.lateMs);
       const times = { lateSeconds: lateMs / 1000, wrongSeconds: wrongMs / 1000, silentSeconds: secondsOf(silences) };
-      return { ...subject, dead: [...dead], missing: [...missing], falseAges, falseAbsences, ...times, error };
+      const wrong = { dead: [...dead], missing: [...missing], misrouted: [...misrouted] };
+      return { ...subject, ...wrong, falseAges, falseAbsences, ...times, error };
     });
     return {
       dead: new Set(findings.flatMap(({ dead }) => dead)).size,
       missing: new Set(findings.flatMap(({ missing }) => missing)).size,
+      misrouted: findings.filter(({ misrouted }) => misrouted.length > 0).length,
       silentSeconds: secondsOf([...this.#tallies.values()].flatMap(({ silences }) => silences)),
       falseAges: findings.reduce((sum, { falseAges }) => sum + falseAges, 0),
       falseAbsences: findings.reduce((sum, { falseAbsences }) => sum + falseAbsences, 0),

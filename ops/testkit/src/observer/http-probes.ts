@@ -1,8 +1,8 @@
 /** Asks for an app's endpoints over HTTPS with a token: through the published client, and as Consul's clients and Prometheus do. */
 import { PatinaClient, trustingFetch } from "@patina/api/client";
-import { connect, type ConnectOptions, type Placement } from "@patina/client";
+import { connect, type ConnectOptions, type Endpoint, type Placement } from "@patina/client";
 import { until } from "../until.js";
-import type { Answer, Ask, Question } from "./probe.js";
+import type { Answer, Ask, Question, Traffic } from "./probe.js";
 
 export function askPlacement(question: Question): Ask {
   const patina = publishedClient(question);
@@ -92,7 +92,15 @@ function answerOfPlacement(placement: Placement): Answer {
 function answerOf({ result, endpoints, missing = [] }: Omit<Placement, "regions">): Answer {
   if (result === "absent") return { endpoints: [], isAbsent: true };
   if (endpoints === undefined) throw new Error("no region has told its machines");
-  return { ...byHealth(endpoints.map(({ host, port, health }) => [`${host}:${port}`, health])), gaps: missing };
+  const listed = byHealth(endpoints.map(({ host, port, health }) => [`${host}:${port}`, health]));
+  return { ...listed, traffic: trafficOf(endpoints), gaps: missing };
+}
+
+/** As the guide tells a program: by the shares, and without them evenly to the first region. */
+function trafficOf(endpoints: readonly (Endpoint & { readonly share?: number })[]): Traffic {
+  const partOf = ({ share, region }: (typeof endpoints)[number]): number =>
+    share ?? Number(region === endpoints[0]?.region);
+  return { parts: new Map(endpoints.map((it) => [`${it.host}:${it.port}`, partOf(it)])) };
 }
 
 /** Callers use a critical endpoint only if none passes. */

@@ -1,5 +1,5 @@
 /** Every interface through which clients find an app. */
-import { askDns, askDnsForNearest } from "./dns-probe.js";
+import { askDns, askDnsForNearest, askSrv } from "./dns-probe.js";
 import {
   askConsul,
   askEndpoints,
@@ -9,6 +9,7 @@ import {
   askWatch,
 } from "./http-probes.js";
 import type { Probe } from "./probe.js";
+import { askXds } from "./xds-probe.js";
 
 export const PROBES = {
   placement: { atWorkers: "fleet", lists: "address", open: askPlacement },
@@ -17,11 +18,16 @@ export const PROBES = {
   watch: { atWorkers: "fleet", lists: "address", open: askWatch },
   dns: { atWorkers: "fleet", lists: "ip", open: askDns },
   "dns-nearest": { atWorkers: "fleet", lists: "ip", open: askDnsForNearest },
+  srv: { atWorkers: "fleet", lists: "ip", open: askSrv },
+  xds: { atWorkers: "fleet", lists: "ip", open: askXds },
   consul: { atWorkers: "region", lists: "address", open: askConsul },
   prometheus: { atWorkers: "region", lists: "address", open: askPrometheus },
 } as const satisfies Record<string, Probe>;
 
 export type Interface = keyof typeof PROBES;
 
-/** What the observer asks unless it is told otherwise: every interface, with default parameters. */
-export const INTERFACES = Object.keys(PROBES).filter((name) => name !== "everywhere") as readonly Interface[];
+/** Other forms of an interface that is asked anyway, and a listener that a test has to turn on. */
+const ON_REQUEST = ["everywhere", "srv", "xds"];
+
+/** What the observer asks unless it is told otherwise. */
+export const INTERFACES = Object.keys(PROBES).filter((name) => !ON_REQUEST.includes(name)) as readonly Interface[];

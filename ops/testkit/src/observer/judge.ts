@@ -2,6 +2,7 @@
 import type { Life } from "../fleet/machines.js";
 import type { Span, Verdict } from "./findings.js";
 import type { Answer, Probe } from "./probe.js";
+import { whyMisrouted } from "./traffic.js";
 
 export interface Truth {
   readonly lives: readonly Readonly<Life>[];
@@ -10,6 +11,8 @@ export interface Truth {
   readonly everListed: ReadonlySet<string>;
   /** The regions that the test has silenced for long enough to be lost. */
   readonly lost: readonly string[];
+  /** Regions by their distance from the caller, as far as the test knows that. */
+  readonly nearestFirst: readonly string[];
 }
 
 /** `asked` is the time of the question. A machine that started or ended during it, or up to `lagMs` before, may be listed or not. */
@@ -26,7 +29,7 @@ export function judge(answer: Answer, truth: Truth, asked: Span, lagMs: number):
   const running = lives.filter(({ registeredMs, endedMs }) => registeredMs < fromMs && endedMs > asked.toMs);
   const isDue = dueIn(answer, listed, truth.lost);
   const dead = listed.filter(({ endedMs }) => endedMs < fromMs);
-  const missing = running.filter((life) => isDue(regionOf(life)) && !named.has(life));
+  const missing = answer.isCut === true ? [] : running.filter((life) => isDue(regionOf(life)) && !named.has(life));
   const isPromised = (life: Life, changedMs: number): boolean =>
     changedMs < fromMs - (answer.ageMsOf?.(regionOf(life)) ?? Infinity);
   // An age speaks of written rows. A silent death is no such change, and neither is a guess that hides a machine which was listed.
@@ -41,6 +44,7 @@ export function judge(answer: Answer, truth: Truth, asked: Span, lagMs: number):
     olderThanAge: olderThanAge.map(idOf),
     isFalselyAbsent: answer.isAbsent === true && running.length > 0,
     lateMs: lackedSinceMs.reduce((most, sinceMs) => Math.max(most, asked.fromMs - sinceMs), 0),
+    misrouted: answer.traffic && whyMisrouted(answer.traffic, truth, { fromMs, toMs: asked.toMs }),
     gaps: answer.gaps ?? [],
   };
 }

@@ -5,6 +5,7 @@ import { messageOf, must } from "@patina/base";
 import { DEFAULT_APP, type Fleet } from "../fleet/fleet.js";
 import type { Host } from "../fleet/host.js";
 import type { Life } from "../fleet/machines.js";
+import { NEAREST_FIRST } from "../fleet/provisioning.js";
 import { until } from "../until.js";
 import { changeBystander, isBystander, newBystanderApp } from "./bystander.js";
 import { Findings, isRight, type Report, type Subject, type Verdict } from "./findings.js";
@@ -19,6 +20,8 @@ export interface ObserverOptions {
   readonly interfaces: readonly Interface[];
   /** Which hosts are asked. A host that is added later is asked once it is ready, and a removed one no longer. */
   readonly at: (host: Host) => boolean;
+  /** The regions by their distance from a host. Default: a worker's own, and the others by their locations; none for a router. */
+  readonly nearestFirst: (host: Host) => readonly string[];
   /** For how long an answer may lag behind the start or the end of a machine. The DNS also gets the lifetime of its records. */
   readonly lagMs: number;
   readonly answerWithinMs: number;
@@ -32,6 +35,7 @@ const DEFAULTS: ObserverOptions = {
   apps: [DEFAULT_APP],
   interfaces: INTERFACES,
   at: () => true,
+  nearestFirst: ({ role, cluster }) => (role === "global" ? [] : (NEAREST_FIRST[cluster] ?? [cluster])),
   lagMs: 2000,
   answerWithinMs: 5000,
   everyMs: 500,
@@ -163,7 +167,7 @@ export class Observer {
     await ready;
     for (let fromMs = performance.now(); this.#asks(host); await delay(everyMs)) {
       const askedMs = performance.now();
-      const { exact, withLag } = await this.#askOnce(ask, probe, lives, everListed);
+      const { exact, withLag } = await this.#askOnce(ask, { host, probe }, lives, everListed);
       if (!this.#fleet.hosts().includes(host)) break;
       const toMs = performance.now();
       // Once the bystander changes all the time, some of its answers always lag.
@@ -178,17 +182,20 @@ export class Observer {
 
   async #askOnce(
     ask: Ask,
-    { lists }: Probe,
+    { host, probe }: { readonly host: Host; readonly probe: Probe },
     lives: () => readonly Life[],
     everListed: Set<string>,
   ): Promise<Record<"exact" | "withLag", Verdict>> {
     const askedMs = performance.now();
     try {
       const running = lives().filter(({ endedMs }) => endedMs === Infinity);
-      const answer = await ask(running.map(({ machine }) => machine));
+      const { traffic, ...listed } = await ask(running.map(({ machine }) => machine));
+      // Earlier releases are known to misroute: their watches sort regions by name, and only `/endpoints` has shares.
+      const answer = host.isEarlier || traffic === undefined ? listed : { ...listed, traffic };
       const asked = { fromMs: askedMs, toMs: performance.now() };
       for (const endpoint of [...answer.endpoints, ...(answer.rankedLast ?? [])]) everListed.add(endpoint);
-      const truth: Truth = { lives: lives(), lists, everListed, lost: [] };
+      const nearestFirst = this.#options.nearestFirst(host);
+      const truth: Truth = { lives: lives(), lists: probe.lists, everListed, lost: [], nearestFirst };
       const lost = [...this.#silenced].flatMap(([region, sinceMs]) =>
         asked.toMs - sinceMs > LOST_AFTER_MS ? region : [],
       );

@@ -20,8 +20,20 @@ export interface Gap {
   readonly reason: string;
 }
 
+/** Where a client that follows the answer sends its requests. */
+export interface Traffic {
+  /** By endpoint, in any unit. */
+  readonly parts: ReadonlyMap<string, number>;
+  /** The interface cannot tell weights. */
+  readonly hasNoWeights?: boolean;
+}
+
 export interface Answer {
   readonly endpoints: readonly string[];
+  /** Undefined for an interface that lists machines without steering among them. */
+  readonly traffic?: Traffic;
+  /** The answer had no room for further machines. */
+  readonly isCut?: boolean;
   /** Critical endpoints behind passing ones. */
   readonly rankedLast?: readonly string[];
   /** The answer says that the app runs nowhere. */

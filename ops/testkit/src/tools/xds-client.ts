@@ -20,6 +20,7 @@ interface Assignment {
     readonly locality: { readonly region: string };
     readonly lbEndpoints: readonly {
       readonly healthStatus: string;
+      readonly loadBalancingWeight: { readonly value: number } | null;
       readonly endpoint: { address: { socketAddress: { address: string; portValue: number } } };
     }[];
   }[];
@@ -110,6 +111,19 @@ export class XdsClient {
           return [priority, locality.region, ...targets].join(" ");
         }),
       );
+  }
+
+  /** Of an app's last list, with the weights that Envoy reads. */
+  healthyTargets(app: string): { ip: string; priority: number; weight: number }[] {
+    const all = this.received.map((bytes) => this.#loaded.assignment.deserialize(bytes));
+    return (all.findLast(({ clusterName }) => clusterName === app)?.endpoints ?? []).flatMap(
+      ({ priority, lbEndpoints }) =>
+        lbEndpoints
+          .filter(({ healthStatus }) => healthStatus === "HEALTHY")
+          .map(({ endpoint, loadBalancingWeight }) => {
+            return { ip: endpoint.address.socketAddress.address, priority, weight: loadBalancingWeight?.value ?? 1 };
+          }),
+    );
   }
 
   #take({ versionInfo, nonce, resources }: Response): void {

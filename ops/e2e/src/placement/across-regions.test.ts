@@ -302,7 +302,7 @@ describe("the DNS", { timeout: 60_000, ...needs("dig") }, () => {
     const anywhere = (await dig(0, `named.${domain}`)).lines;
     expect([[`named.${domain}. 5 IN A 10.0.0.1`], [`named.${domain}. 5 IN A 10.9.0.4`]]).toContainEqual(anywhere);
     const service = (await dig(0, `_http._tcp.named.iad.${domain}`, "SRV")).lines;
-    expect(service).toContain(`_http._tcp.named.iad.${domain}. 5 IN SRV 0 1 8080 ip-0a000001.${domain}.`);
+    expect(service).toContain(`_http._tcp.named.iad.${domain}. 5 IN SRV 0 65280 8080 ip-0a000001.${domain}.`);
     expect(service).toContain(`ip-0a000001.${domain}. 5 IN A 10.0.0.1`);
     expect((await dig(0, `ip-0a000001.${domain}`)).lines).toEqual([`ip-0a000001.${domain}. 5 IN A 10.0.0.1`]);
   });

@@ -71,7 +71,8 @@ export class GlobalTier {
     const resolving: Resolving = new Resolving({
       map: () => {
         const { fib, regions } = rib;
-        return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: borders.regions };
+        const isStale = daemon.freshness.staleSinceMs !== undefined || daemon.store.refusesWrites;
+        return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: borders.regions, isStale };
       },
       switches: () => files.switches,
       onDoubt: (doubt) => doubts.tell(doubt),

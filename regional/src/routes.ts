@@ -38,7 +38,7 @@ export interface RegionalParts {
 export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; readonly handlers: ExtraHandlers } {
   const { daemon, workers, detail, worker, endpointRules: rules, routers } = parts;
   const { cluster } = daemon.store;
-  const { view, feed, watches, waiting, source } = worker;
+  const { view, feed, watchFeed, watches, waiting, source } = worker;
   const onFailure = (): void => routers.noteFailure();
   const finder = new PlacementFinder({
     region: cluster.name,
@@ -49,7 +49,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
     rules,
     onFailure,
   });
-  const streams = new ReleasedStreams({ feed, cluster, rules, hasSynced: () => daemon.hasSynced });
+  const streams = new ReleasedStreams({ feed, watchFeed, cluster, rules, hasSynced: () => daemon.hasSynced });
   const app = new Hono();
 
   serve(app, API.listRegionApps, async () => appList(daemon, detail));

@@ -1,13 +1,13 @@
 /** Runs a router's view on real time and sockets, and reports what it finds: to the metrics, and to regions with wrong routes. */
 import { connectToRegions, systemClock } from "@patina/view-io";
-import type { Correction, Placement, ResolveOptions, RouterConfig, RouterView, Switches } from "@patina/placement";
+import type { Correction, Placement, ResolveOptions, RouterConfig, Switches } from "@patina/placement";
 import type { RouterMetrics } from "@patina/telemetry";
-import { defaultLinkConfig, defaultViewConfig, type Router, startRouter } from "@patina/view";
+import { defaultLinkConfig, defaultViewConfig, type Router, type RouterMap, startRouter } from "@patina/view";
 import type { Doubt } from "../regions/doubts.js";
 
 export interface ResolvingOptions {
   readonly config: RouterConfig;
-  readonly map: () => Omit<RouterView, "rttMs">;
+  readonly map: () => RouterMap;
   readonly switches: () => Switches;
   readonly metrics: RouterMetrics;
   readonly onDoubt: (doubt: Doubt) => void;

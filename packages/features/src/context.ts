@@ -36,6 +36,8 @@ export interface CatalogSource {
   readonly regions: () => readonly string[];
   /** Whether the index lists the app in this region. */
   readonly mayHave: (region: string, app: string) => boolean;
+  /** At a worker: notes that a caller has named the app. Returns a promise while the worker is stale, and a router is about to tell it. */
+  readonly follow?: (app: string) => Promise<unknown> | undefined;
 }
 
 export interface GlobalContext extends RegionalContext {

@@ -4,7 +4,7 @@ import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import { systemClock } from "@patina/view-io";
-import { Catalog, defaultCatalogLimits, type RegionLink } from "@patina/view";
+import { Catalog, defaultCatalogLimits } from "@patina/view";
 import type { CatalogSource, FollowedCatalog } from "./context.js";
 
 export function lazy<T>(make: () => Promise<T>): () => Promise<T> {
@@ -16,7 +16,7 @@ export interface CatalogParts extends CatalogSource {
   readonly rules: EndpointRules;
   readonly keepMs: number;
   /** Tells the catalog of each region's link, now and whenever a region comes or goes. */
-  readonly onRegion: (listener: (region: string, link: RegionLink | undefined) => void) => void;
+  readonly onRegion: (listener: Catalog["setRegion"]) => void;
 }
 
 /** Gaps that `/readyz` names. */
@@ -32,7 +32,7 @@ export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => Foll
   const follow = (): FollowedCatalog => {
     const { rules, keepMs } = parts;
     const catalog = new Catalog({ clock: systemClock, rules, keepMs, machinesMax: defaultCatalogLimits.machinesMax });
-    parts.onRegion((region, link) => catalog.setRegion(region, link));
+    parts.onRegion((region, link, borrowed) => catalog.setRegion(region, link, borrowed));
     daemon.onStop(() => catalog.close());
     const fault = (): string | undefined => {
       const gaps = catalog.gaps().slice(0, NAMED_MAX);

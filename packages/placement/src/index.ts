@@ -16,6 +16,7 @@ export {
   type InstanceRow,
   isWhole,
   mergeRegions,
+  needsFallback,
   type PlacedRegion,
   type Placement,
   type RegionAnswer,

@@ -4,7 +4,7 @@
  * its age; other regions are not affected. `absent` requires an answer from every region that could have the app.
  */
 import type { Now } from "@patina/base";
-import { type Contact, cutMachines, type Endpoint, type EndpointRules, type RegionMachines } from "@patina/endpoints";
+import { type Contact, cutMachines, type Endpoint, type EndpointRules, placesOf, type RegionMachines, whyOut } from "@patina/endpoints";
 import type { PlacementClass } from "./fib.js";
 import type { Grade } from "./grade.js";
 import type { Ask, Missing, Plan } from "./plan.js";
@@ -107,18 +107,41 @@ export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRul
   return instances === placed.instances ? placed : { ...placed, instances, leftOut };
 }
 
+/**
+ * Whether regions in doubt matter for this app: they do until a region of `asks` has a passing machine. So one region does not make every
+ * list of the fleet incomplete, and no list is empty and complete while the app may have moved there.
+ */
+export function needsFallback({ asks, endpointRules }: Plan, answers: readonly RegionAnswer[]): boolean {
+  const told = answers.flatMap((answer): RegionMachines[] => {
+    const said = answer.outcome === "unreachable" ? answer.last : answer.outcome === "here" ? answer : undefined;
+    const { region } = answer;
+    return said && asks.some((it) => it.region === region) ? [{ ...said, region, instances: said.machines }] : [];
+  });
+  const passes = (region: RegionMachines | undefined, row: InstanceRow): boolean =>
+    region !== undefined && whyOut(region, row, endpointRules) === undefined;
+  // The first row usually decides. Only the notes of moves make it necessary to look at all.
+  if (told.every(({ moves }) => moves === undefined))
+    return !told.some((region) => region.instances.some((row) => passes(region, row)));
+  const byName = new Map(told.map((it) => [it.region, it]));
+  return !placesOf(told).some(({ region, row }) => passes(byName.get(region), row));
+}
+
 /** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
   const answered = firstByRegion(answers);
   const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
+  const hasDoubts = plan.fallback.length + plan.doubts.length > 0 && needsFallback(plan, answers);
+  const fallback = hasDoubts
+    ? plan.fallback
+    : plan.fallback.filter((it) => answered.get(it.region)?.outcome === "here");
   const parts = [
     ...plan.asks.map((ask) => partOf(plan, ask, answered.get(ask.region), elapsedMs)),
-    ...plan.fallback.map((ask) => partOf(plan, ask, answered.get(ask.region) ?? notAsked(ask), elapsedMs)),
+    ...fallback.map((ask) => partOf(plan, ask, answered.get(ask.region) ?? notAsked(ask), elapsedMs)),
     ...plan.unasked.map(({ ask, note }) => partFromIndex(plan, ask, note, elapsedMs)),
   ];
   const placed = parts.flatMap((part) => part.placed ?? []);
   const regions = [...placed.filter(isFromRegion), ...placed.filter((each) => !isFromRegion(each))];
-  const missing = [...parts.flatMap((part) => part.missing ?? []), ...plan.missing];
+  const missing = [...parts.flatMap((part) => part.missing ?? []), ...plan.missing, ...(hasDoubts ? plan.doubts : [])];
   const waited = plan.wait === undefined ? {} : { hasWaited: answers.some(hasWaitedFor) };
   const complete = plan.complete && missing.length === 0 && waited.hasWaited !== false && regions.every(isWhole);
   const empty = complete ? "absent" : "unknown";
@@ -231,7 +254,7 @@ function partFromIndex(plan: Plan, ask: Ask, note: string, elapsedMs: number): P
   return { placed, missing: { region, reason: note } };
 }
 
-/** Regions of the fallback are asked only when no other has the app; until then they count as gaps. */
+/** A region of the fallback is a gap until it has been asked. */
 function notAsked({ region, grade }: Ask): RegionAnswer {
   return { region, outcome: "unreachable", reason: `not asked, and its part of the index is ${grade}` };
 }

@@ -2,9 +2,10 @@
  * Decides which regions to ask about an app, in which order, and what an empty answer means.
  *
  *   FIB routes ──within `regions`──► asks, at most candidatesMax ──────► the rest: unasked, the index answers
- *   regions without a route whose part of the map may be incomplete ──► fallback, at most probesMax ──► the rest: missing
+ *   regions whose part of the map does not reach this router ──► asks, at most probesMax ──► the rest: missing
+ *   other regions without a route whose part may be incomplete ──► fallback, at most probesMax ──► the rest: doubts
  *
- * All `asks` are asked in parallel, and the `fallback` only if none of them has the app.
+ * All `asks` are asked in parallel. The `fallback` and the `doubts` count only while none of them has a passing machine.
  */
 import { type Now, rendezvous } from "@patina/base";
 import type { Contact, EndpointRules } from "@patina/endpoints";
@@ -45,6 +46,8 @@ export interface RouterView {
   readonly contactOf?: (region: string) => Contact | undefined;
   /** True for a region whose entries in the index may be outdated, whatever its heartbeats say. */
   readonly isDoubted?: (region: string) => boolean;
+  /** Regions that answer this router, although its stale index lacks their heartbeats. Any app may have begun there. */
+  readonly unheard?: readonly string[];
 }
 
 export interface Ask {
@@ -74,8 +77,10 @@ export interface Plan {
   readonly regions: readonly string[] | undefined;
   /** In order of preference. */
   readonly asks: readonly Ask[];
-  /** Asked only if none of `asks` has the app. */
+  /** Asked only if none of `asks` has a passing machine. */
   readonly fallback: readonly Ask[];
+  /** Further regions in doubt, which cannot be asked. They are missing whenever the fallback is needed. */
+  readonly doubts: readonly Missing[];
   /** Regions of the index that are not asked, with the reason. */
   readonly unasked: readonly { readonly ask: Ask; readonly note: string }[];
   /** Regions that are already known to be missing. */
@@ -111,21 +116,23 @@ export function planResolve(
   const doubtful = doubtfulRegions(view, routes, options, now, config).filter(({ region }) => isWanted(region));
   // The awaited write may be in any region, so all of them are asked like indexed ones.
   const isWaiting = options.wait !== undefined;
-  const candidates = order(view, app, isWaiting ? [...indexed, ...doubtful] : indexed, options.near);
-  const { asks, unasked } = divide(candidates, config.candidatesMax);
-  const probes = divide(order(view, app, isWaiting ? [] : doubtful, options.near), config.probesMax);
+  const isUrgent = ({ region }: Ask): boolean => isWaiting || view.unheard?.includes(region) === true;
+  const probesOf = (some: readonly Ask[], max: number) => divide(order(view, app, some, options.near), max);
+  const urgent = probesOf(doubtful.filter(isUrgent), isWaiting ? config.candidatesMax : config.probesMax);
+  const { asks, unasked } = divide(order(view, app, [...indexed, ...urgent.asks], options.near), config.candidatesMax);
+  const probes = probesOf(
+    doubtful.filter((ask) => !isUrgent(ask)),
+    config.probesMax,
+  );
+  const gaps = gapsOf(view, routes, wanted);
   return {
     app,
     regions: options.regions,
     asks: asks.length > 0 ? asks : probes.asks,
     fallback: asks.length > 0 ? probes.asks : [],
     unasked: unasked.filter(({ ask }) => ask.reason === "index"),
-    missing: [
-      ...[...unasked, ...probes.unasked]
-        .filter(({ ask }) => ask.reason === "probe")
-        .map(({ ask, note }) => ({ region: ask.region, reason: note })),
-      ...gapsOf(view, routes, wanted),
-    ],
+    doubts: [...unprobed(probes.unasked), ...(wanted === undefined ? gaps : [])],
+    missing: [...unprobed([...unasked, ...urgent.unasked]), ...(wanted === undefined ? [] : gaps)],
     complete: view.complete && view.regions.size > 0, // Without any known region the map is empty, not complete.
     requireLive: options.requireLive ?? false,
     maxAgeMs: options.maxAgeMs ?? Infinity,
@@ -135,6 +142,10 @@ export function planResolve(
     endpointRules: config.endpointRules,
     plannedMs: now.monotonicMs,
   };
+}
+
+function unprobed(unasked: Plan["unasked"]): Missing[] {
+  return unasked.flatMap(({ ask, note }) => (ask.reason === "probe" ? { region: ask.region, reason: note } : []));
 }
 
 /**

@@ -67,6 +67,13 @@ export const routerLinkConfig: LinkConfig = {
   compareEveryMs: 6000,
 };
 
+/** For a stale worker's link to its own region. It asks without any app, and routers of earlier releases refuse it every time. */
+export const borrowingLinkConfig: Partial<LinkConfig> = {
+  idlePingEveryMs: 1000,
+  compareEveryMs: 2000,
+  redialMaxMs: 5000,
+};
+
 export interface ViewConfig {
   /** Followed apps. Beyond this, the apps that were asked for longest ago are dropped. */
   readonly appsMax: number;
@@ -83,6 +90,10 @@ export interface ViewConfig {
   readonly waitingMax: number;
   /** Machines of one app in one region. Started ones come first. */
   readonly appMachinesMax: number;
+  /** A worker that is stale for so long takes its region from a router. By then the other half of an even split knows that it is stale, too. */
+  readonly borrowAfterMs: number;
+  /** What it has taken stays up to this age without a current router, so that a router's restart brings no deleted machine back. */
+  readonly borrowedKeepMs: number;
 }
 
 export const defaultViewConfig: ViewConfig = {
@@ -94,4 +105,6 @@ export const defaultViewConfig: ViewConfig = {
   firstWordMs: 1500,
   waitingMax: 4096,
   appMachinesMax: 10_000,
+  borrowAfterMs: 7000,
+  borrowedKeepMs: 20_000,
 };

@@ -8,6 +8,7 @@ export type { FeedReader } from "./feed/feed-reader.js";
 export { Link } from "./link/link.js";
 export type {
   AgentStatus,
+  AnyPart,
   AppReply,
   Channel,
   ChannelEvents,
@@ -26,10 +27,12 @@ export { applyPatch, patchOf } from "./wire/patch.js";
 export { connectLocally } from "./link/local-channel.js";
 export { aged } from "./sources/ages.js";
 export { type RegionLink, sizeOfRegionPart } from "./sources/region-answers.js";
-export { RegionLinks } from "./router/region-links.js";
+export { RegionLinks, type RouterMap } from "./router/region-links.js";
 export type { Recalled, Resolved } from "./router/resolver.js";
 export { type Router, startRouter } from "./router/router.js";
-export { ALL_OTHERS, type OwnRegion, placedHere, WorkerSource } from "./worker/worker-source.js";
+export type { BorrowedRegion } from "./worker/borrowed-region.js";
+export type { OwnRegion } from "./worker/own-region.js";
+export { ALL_OTHERS, placedHere, WorkerSource } from "./worker/worker-source.js";
 export { type Need, Seen } from "./seen.js";
 export { View } from "./view.js";
 export { AppWatch, defaultWatchConfig, type WatchLine } from "./watch/app-watch.js";

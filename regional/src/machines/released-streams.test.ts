@@ -48,7 +48,13 @@ beforeEach(() => {
   };
   const feed = new Feed({ clock: systemClock, appsMax: 10, source });
   parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
-  streams = new ReleasedStreams({ feed, rules, cluster: store.cluster, hasSynced: () => daemon.hasSynced });
+  streams = new ReleasedStreams({
+    watchFeed: feed,
+    feed,
+    rules,
+    cluster: store.cluster,
+    hasSynced: () => daemon.hasSynced,
+  });
 });
 
 afterEach(() => {

@@ -19,6 +19,8 @@ type Lines = AsyncGenerator<string, void, void>;
 
 export interface StreamsInputs {
   readonly feed: Feed;
+  /** For watches of one app. */
+  readonly watchFeed: Feed;
   readonly cluster: { readonly name: string; readonly generation: number };
   readonly hasSynced: () => boolean;
   readonly rules: EndpointRules;
@@ -90,7 +92,7 @@ export class ReleasedStreams {
     const isFull = (): boolean =>
       state.waiting.length >= WAITING_MAX.lines ||
       state.waiting.reduce((sum, { length }) => sum + length, 0) >= WAITING_MAX.chars;
-    const reader = this.#inputs.feed.open({ send, isFull, end });
+    const reader = this.#inputs["follow" in request ? "watchFeed" : "feed"].open({ send, isFull, end });
     signal.addEventListener("abort", end, { once: true });
     reader.handle(request);
     try {

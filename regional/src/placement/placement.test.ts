@@ -55,7 +55,7 @@ function finder(routers: readonly string[]): PlacementFinder {
     keepMs: 0,
   });
   const view = new View({ clock: systemClock, config: defaultViewConfig, source });
-  onTestFinished(() => [view, source.link].forEach((it) => it.close()));
+  onTestFinished(() => [view, source].forEach((it) => it.close()));
   return new PlacementFinder({
     region: "iad",
     parts,

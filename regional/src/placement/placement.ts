@@ -39,7 +39,7 @@ export interface PlacementFinderOptions {
   /** See `OwnRegion.staleMs`. */
   readonly staleMs: () => number;
   readonly view: View;
-  readonly source: Pick<WorkerSource, "link" | "ownRegionLostAtMs">;
+  readonly source: Pick<WorkerSource, "link" | "own" | "ownRegionLostAtMs">;
   readonly rules: EndpointRules;
   /** No router has answered. */
   readonly onFailure: () => void;
@@ -74,10 +74,10 @@ export class PlacementFinder {
   }
 
   async find({ app, isEverywhere, query }: PlacementRequest): Promise<Placement> {
-    const { region, parts, source, staleMs } = this.#options;
+    const { region, source, staleMs, view } = this.#options;
     const { link } = source;
-    const { part } = isEverywhere ? { part: undefined } : parts.replyOf(app);
-    const placed = part && placedHere(region, part, staleMs());
+    if (staleMs() > 0 && this.#follow(app, "own")?.isPending === true) await settled(view, app, "own");
+    const placed = isEverywhere ? undefined : this.#here(app);
     // A router may reach an agent of this region that has what this one lacks.
     const here = placed !== undefined && placed.ageMs > 0 && !accepts(optionsOf(query), placed) ? undefined : placed;
     // It is not complete, because the other regions have not been asked.
@@ -97,6 +97,14 @@ export class PlacementFinder {
     if (regions.length === 0) return answer;
     const { endpoints: _beforeAmending, ...rest } = answer;
     return { ...rest, ...this.#placement(app, regions, answer, options) };
+  }
+
+  /** What a stale worker has borrowed is an answer from memory, with the age of its way. */
+  #here(app: string): PlacedRegion | undefined {
+    const { here, liveAge } = this.#options.source.own(app, "rows");
+    if (here === undefined || liveAge === undefined) return here;
+    const ageMs = Math.max(here.ageMs, liveAge(monotonicMs()));
+    return { ...here, ageMs, source: "kept", grade: here.grade === "live" ? "fresh" : here.grade };
   }
 
   /** Machines without addresses are enough for an app that has no endpoint in any region, such as the consumer of a queue. */
@@ -148,7 +156,7 @@ export class PlacementFinder {
     const ageMs = Math.max(1, seen.ageMs(monotonicMs()));
     if (ageMs > maxAgeMs) return undefined;
     const kept = seen.placement.regions.map((it): PlacedRegion =>
-      it.region === this.#options.region || it.grade === "stale"
+      (it.region === this.#options.region && this.#options.staleMs() === 0) || it.grade === "stale"
         ? aged(it, monotonicMs() - seen.madeMs)
         : { ...it, grade: "fresh", source: "kept", ageMs },
     );
@@ -163,9 +171,8 @@ export class PlacementFinder {
   /** The own region's rows, and the other regions as the view has them. */
   #known(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
     const { maxAgeMs = Infinity, requireLive, regions } = options;
-    const { region: own, parts, staleMs } = this.#options;
+    const { region: own } = this.#options;
     const [seen, nowMs] = [this.#follow(app), monotonicMs()];
-    const { part } = parts.replyOf(app);
     const far = (requireLive === true ? [] : (seen?.placement.regions ?? []))
       .filter(({ region }) => region !== own && regions?.includes(region) !== false)
       .map((it): PlacedRegion => {
@@ -173,7 +180,7 @@ export class PlacementFinder {
         return { ...it, grade: "stale", source: "kept", ageMs: seen.ageMs(nowMs), note: reason };
       })
       .filter(({ ageMs }) => ageMs <= maxAgeMs);
-    const here = part && regions?.includes(own) !== false ? placedHere(own, part, staleMs()) : undefined;
+    const here = regions?.includes(own) === false ? undefined : this.#here(app);
     return here === undefined || !accepts(options, here) ? far : [here, ...far];
   }
 

@@ -1,10 +1,12 @@
 /** Assembles how a worker answers for the whole fleet: the feed of its own region, its link to the routers, and the view of both. */
+import { appNameProblem, asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
-import { connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
+import { connectToRouters, settled, systemClock as clock, Watches } from "@patina/view-io";
 import { watchView } from "@patina/telemetry";
 import {
+  type AppReply,
   columnsOf,
   connectLocally,
   defaultLinkConfig,
@@ -21,6 +23,7 @@ import {
 } from "@patina/view";
 import { appNames } from "../machines/app-list.js";
 import type { Detail } from "../machines/detail.js";
+import { OwnWrites } from "../machines/own-writes.js";
 import { RegionParts } from "../machines/region-parts.js";
 import { staleMsOf } from "../machines/staleness.js";
 import type { Vouching } from "../machines/vouching.js";
@@ -46,6 +49,8 @@ export interface WorkerView {
   readonly waiting: Waiting;
   /** For the links of routers. */
   readonly feed: Feed;
+  /** For callers that watch one app in this region. Unlike routers, they get what a stale worker has borrowed. */
+  readonly watchFeed: Feed;
   readonly source: WorkerSource;
   readonly view: View;
   readonly watches: Watches;
@@ -79,10 +84,12 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, ownRegion: daemon.store.cluster.name, isOff: () => false });
   const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs });
+  const watchFeed = watchFeedOf(parts, source, daemon.store.cluster.generation);
   daemon.onStop(() => {
-    for (const part of [watches, file, view, source.link, parts]) part.close();
+    for (const part of [watchFeed, watches, file, view, source, parts]) part.close();
   });
-  return { parts, waiting, feed, source, view, watches, catalog: ownCatalog(options, feed) };
+  const catalog = ownCatalog(options, { feed, source, view });
+  return { parts, waiting, feed, watchFeed, source, view, watches, catalog };
 }
 
 /** Other workers may reach the routers, and then nothing else shows that this worker's lists of far machines get old. */
@@ -117,11 +124,38 @@ function feedOf({ daemon, detail, workers }: WorkerViewOptions, parts: RegionPar
   return feed;
 }
 
+function watchFeedOf(parts: RegionParts, { borrowed }: WorkerSource, generation: number): Feed {
+  const replyOf = (app: string): AppReply<RegionPart> | undefined => {
+    if (borrowed.isAwaited(app)) return undefined;
+    const reply = parts.replyOf(app);
+    const instead = borrowed.instead(app, reply.part);
+    if (instead === undefined) return reply;
+    const { part, staleMs } = instead;
+    return { app, part: staleMs > (part.age_ms ?? 0) ? { ...part, age_ms: staleMs } : part };
+  };
+  const feed = new Feed({
+    clock,
+    appsMax: viewConfig.appsMax,
+    source: {
+      replyOf,
+      status: () => ({ generation, lag_ms: 0 }),
+      hold: (app) => borrowed.hold(app),
+      release: (app) => borrowed.release(app),
+    },
+  });
+  parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
+  borrowed.onChanged((app) => feed.changed(app));
+  return feed;
+}
+
 function ownRegion({ daemon, detail, workers }: WorkerViewOptions, parts: RegionParts): OwnRegion {
   const listeners = new Set<(name: string) => void>();
   const names = new OwnNames(daemon, detail, parts, (name) => listeners.forEach((listener) => listener(name)));
+  const writes = new OwnWrites(daemon);
   return {
     name: daemon.store.cluster.name,
+    worker: daemon.store.owners.self.worker,
+    hasWritten: (app, id) => writes.has(app, id),
     replyOf: (app) => parts.replyOf(app),
     spellingsOf: (lower) => names.spellingsOf(lower),
     staleMs: () => staleMsOf(daemon),
@@ -138,7 +172,21 @@ function ownRegion({ daemon, detail, workers }: WorkerViewOptions, parts: Region
   };
 }
 
-function ownCatalog({ daemon, rules }: WorkerViewOptions, feed: Feed): CatalogParts {
+/** The catalog has every app, but a stale worker borrows only followed ones. A full view only costs that. */
+function follow(view: View, app: string): Promise<unknown> | undefined {
+  try {
+    if (appNameProblem(app) !== undefined || !view.poll(app, "own").isPending) return undefined;
+  } catch (thrown) {
+    if (asAppError(thrown).code !== "too-many") throw thrown;
+    return undefined;
+  }
+  return settled(view, app, "own").catch(() => undefined);
+}
+
+function ownCatalog(
+  { daemon, rules }: WorkerViewOptions,
+  { feed, source, view }: Pick<WorkerView, "feed" | "source" | "view">,
+): CatalogParts {
   const { name } = daemon.store.cluster;
   // Nothing comes between the two ends, so the link has nothing to check.
   const config = { ...defaultLinkConfig, pingEveryMs: 1000 };
@@ -147,6 +195,7 @@ function ownCatalog({ daemon, rules }: WorkerViewOptions, feed: Feed): CatalogPa
     keepMs: Infinity,
     regions: () => [name],
     mayHave: () => true,
+    follow: (app) => follow(view, app),
     onRegion: (listener) => {
       const connect = connectLocally<RegionPart>(feed, clock);
       const link: RegionLink = new Link({
@@ -158,7 +207,7 @@ function ownCatalog({ daemon, rules }: WorkerViewOptions, feed: Feed): CatalogPa
         sizeOf: sizeOfRegionPart,
       });
       daemon.onStop(() => link.close());
-      listener(name, link);
+      listener(name, link, source.borrowed);
     },
   };
 }

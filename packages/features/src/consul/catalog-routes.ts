@@ -35,6 +35,7 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
     const query = parseQuery(new URL(c.req.url));
     const question = questionOf(api, view, query, c.req.param("name") ?? "", service);
     await api.untilLoaded();
+    await api.follow(question);
     const { text, index, app: found } = await answers.after(question, query.index, query.waitMs, waiterOf(c));
     // While the query waited, its name may have passed to an app of another spelling.
     const { caller } = admittedOf(c);

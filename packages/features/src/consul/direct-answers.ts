@@ -34,7 +34,7 @@ export class DirectAnswers {
   /** Throws where the routes would. */
   answer(url: string): DirectAnswer | undefined {
     const read = this.#reads.get(url) ?? this.#read(url);
-    if (read === undefined) return undefined;
+    if (read === undefined || this.#api.follow(read.question) !== undefined) return undefined;
     const { answers, catalog } = this.#api;
     const { text, bytes, index } = answers.now(read.question);
     const ageMs = catalog.ageMs(answers.appOf(read.question));

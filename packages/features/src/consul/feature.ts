@@ -59,6 +59,7 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
   return {
     catalog,
     untilLoaded,
+    follow: ({ service }) => (service === undefined ? undefined : source.follow?.(catalog.appNamed(service))),
     answers: new Answers(catalog, () => systemNow().monotonicMs),
     self: { datacenter: cluster.name, node: worker, host },
     regions: source.regions,

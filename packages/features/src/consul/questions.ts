@@ -9,6 +9,8 @@ import type { Query } from "./query.js";
 export interface CatalogApi {
   readonly catalog: Catalog;
   readonly untilLoaded: () => Promise<void>;
+  /** Call it for each request. Returns a promise if the catalog is about to get a better state of the question's app. */
+  readonly follow: (question: Question) => Promise<unknown> | undefined;
   readonly answers: Answers;
   readonly self: Self;
   /** The nearest first. */

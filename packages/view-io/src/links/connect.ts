@@ -2,7 +2,7 @@
 import type { Socket } from "node:net";
 import { socketOptions } from "@patina/api";
 import { messageOf } from "@patina/base";
-import type { Channel, ChannelEvents, Connect, FleetPart, WireReply, LinkRequest, RegionPart } from "@patina/view";
+import type { AnyPart, Channel, ChannelEvents, Connect, WireReply, LinkRequest, RegionPart } from "@patina/view";
 import { WebSocket } from "ws";
 import { Frames } from "./frames.js";
 import { LINK_PATH } from "./link-socket.js";
@@ -15,7 +15,7 @@ const POLLED_STATUSES: ReadonlySet<number> = new Set([404, 429]);
 const MESSAGE_BYTES_MAX = 256 << 20;
 
 export const connectToRegions: Connect<RegionPart> = (api, events) => new SocketChannel(api, events, polledRegion);
-export const connectToRouters: Connect<FleetPart> = (api, events) => new SocketChannel(api, events, polledRouter);
+export const connectToRouters: Connect<AnyPart> = (api, events) => new SocketChannel(api, events, polledRouter);
 
 class SocketChannel<Part> implements Channel {
   readonly #events: ChannelEvents<Part>;

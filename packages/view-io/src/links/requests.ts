@@ -20,6 +20,7 @@ const SHAPES: readonly (readonly [string, z.ZodType<LinkRequest>])[] = Object.en
   drop: z.object({ drop: name }),
   all: z.object({ all: z.boolean() }),
   without: z.object({ without: name }),
+  only: z.object({ only: name }),
   columns: z.object({ columns: z.array(name).max(COLUMNS_MAX) }),
 });
 

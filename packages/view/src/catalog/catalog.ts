@@ -9,6 +9,8 @@ import { type EndpointRules, type ListedMachine, listMachines, type RegionMachin
 import { appNamed, AppNames } from "@patina/placement";
 import type { Cancel, Clock } from "../clock.js";
 import { machinesIn, type RegionLink } from "../sources/region-answers.js";
+import type { RegionPart } from "../wire/messages.js";
+import type { BorrowedRegion } from "../worker/borrowed-region.js";
 
 export const defaultCatalogLimits = {
   /** A region that would exceed this is refused, and ages like a silent one. */
@@ -29,6 +31,8 @@ export type Standing = "loading" | "unknown" | "known" | "lost";
 
 interface Region {
   readonly link: RegionLink;
+  /** At a worker: the apps that it takes from a router while its own copy is stale. */
+  readonly borrowed: BorrowedRegion | undefined;
   readonly addedMs: number;
   /** The machines of each app, and the apps that have more than an agent sends. */
   readonly sizes: Map<string, number>;
@@ -118,20 +122,23 @@ export class Catalog {
 
   /** Whether its rows lack their long values, in any region or in this one. */
   isShortened(app: string, region?: string): boolean {
-    return [...this.#regions].some(
-      ([name, { link }]) => (region ?? name) === name && link.mirror.get(app)?.part?.shortened === true,
-    );
+    return [...this.#regions].some(([name, it]) => (region ?? name) === name && toldBy(it, app)?.shortened === true);
   }
 
   /** How long the regions with this app, or with any app, have not vouched for it. It is 0 while all is well. */
   ageMs(app?: string): number {
     let ageMs = 0;
-    for (const { link, sizes } of this.#regions.values()) {
+    for (const { link, sizes, borrowed } of this.#regions.values()) {
       if (!(app === undefined ? sizes.size > 0 : sizes.has(app))) continue;
       const held = app === undefined ? undefined : link.mirror.get(app);
+      const nowMs = this.#options.clock.monotonicMs();
+      const instead = app === undefined ? undefined : borrowed?.instead(app, held?.part);
+      if (instead !== undefined) {
+        ageMs = Math.max(ageMs, instead.staleMs, instead.part.age_ms ?? 0, instead.ageMs(nowMs));
+        continue;
+      }
       const sinceMs =
         held?.staleSinceMs ?? held?.lateSinceMs ?? (link.failure === undefined ? Infinity : link.mirror.currentAtMs);
-      const nowMs = this.#options.clock.monotonicMs();
       const behindMs = held?.part?.age_ms === undefined ? 0 : held.part.age_ms + nowMs - held.atMs;
       ageMs = Math.ceil(Math.max(ageMs, nowMs - sinceMs, behindMs, link.staleness.msAt(nowMs)));
     }
@@ -152,7 +159,7 @@ export class Catalog {
   }
 
   /** Without a link, the region is removed. */
-  setRegion(name: string, link: RegionLink | undefined): void {
+  setRegion(name: string, link: RegionLink | undefined, borrowed?: BorrowedRegion): void {
     const before = this.#regions.get(name);
     if (before !== undefined) this.#setStanding(name, before, "lost");
     this.#regions.delete(name);
@@ -160,6 +167,7 @@ export class Catalog {
     const addedMs = this.#options.clock.monotonicMs();
     const region: Region = {
       link,
+      borrowed,
       addedMs,
       sizes: new Map(),
       cutOff: new Set(),
@@ -172,7 +180,8 @@ export class Catalog {
     };
     this.#regions.set(name, region);
     const isPresent = (): boolean => this.#regions.get(name) === region;
-    link.mirror.onChanged((app) => (isPresent() && isListed(region) ? this.#take(name, region, app) : undefined));
+    for (const source of [link.mirror, borrowed])
+      source?.onChanged((app) => (isPresent() && isListed(region) ? this.#take(name, region, app) : undefined));
     link.onStanding(() => (isPresent() ? this.#judge(name, region) : undefined));
     link.followAll(true);
   }
@@ -255,13 +264,14 @@ function isListed({ standing, isArriving }: Region): boolean {
   return standing === "known" || standing === "loading" || isArriving;
 }
 
-/** Undefined for an app without machines and moves. */
-function partOf(
-  region: string,
-  { link, contact }: Region,
-  app: string,
-): (RegionMachines & { readonly leftOut?: number }) | undefined {
+function toldBy({ link, borrowed }: Region, app: string): RegionPart | undefined {
   const part = link.mirror.get(app)?.part;
+  return borrowed?.instead(app, part)?.part ?? part;
+}
+
+/** Undefined for an app without machines and moves. */
+function partOf(region: string, it: Region, app: string): (RegionMachines & { readonly leftOut?: number }) | undefined {
+  const [part, { contact }] = [toldBy(it, app), it];
   if (part === undefined) return undefined;
   const { machines, ...more } = machinesIn(part);
   const instances = machines.filter(({ state }) => state !== "destroyed");

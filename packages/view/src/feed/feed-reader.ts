@@ -26,6 +26,7 @@ export class FeedReader {
   /** Counts the requests for all apps, since a list may arrive after its request was taken back. */
   #loads = 0;
   #without: string | undefined;
+  #only: string | undefined;
   #columns: Columns | undefined;
   /** For short records and for rows. They are fixed by the first app. */
   #wishes: readonly [Wish, Wish] | undefined;
@@ -45,6 +46,7 @@ export class FeedReader {
     else if ("all" in request) this.#followAll(request.all);
     else if ("got" in request) this.#confirm(request.got);
     else if ("columns" in request) this.#greet(request.columns);
+    else if ("only" in request) [this.#only, this.#wishes] = [request.only, undefined];
     else [this.#without, this.#wishes] = [request.without, undefined];
   }
 
@@ -77,9 +79,10 @@ export class FeedReader {
   }
 
   #wishOf(wantsRows: boolean): Wish {
-    const [without, isReleased] = [this.#without, this.#columns === undefined];
+    const [without, only, isReleased] = [this.#without, this.#only, this.#columns === undefined];
     const wish = (columns: Columns | undefined): Wish => {
-      return { key: JSON.stringify([without, isReleased, columns && [...columns]]), without, columns, isReleased };
+      const key = JSON.stringify([without, only, isReleased, columns && [...columns]]);
+      return { key, without, only, columns, isReleased };
     };
     this.#wishes ??= [wish(this.#columns), wish(undefined)];
     return this.#wishes[wantsRows ? 1 : 0];
@@ -111,7 +114,7 @@ export class FeedReader {
     if (this.#isClosed || this.#parts.output.isFull()) return;
     const { source } = this.#parts.options;
     const { replies, owed } = this.#repliesTo(apps);
-    const { lag_ms: lagMs, late, ...status } = source.status();
+    const { lag_ms: lagMs, late, ...status } = source.status(this.#wishOf(true));
     // A reader of 0.2.0 knows only one lag.
     const others =
       this.#columns === undefined ? [status.stale_ms ?? 0, ...(status.slow ?? []).map(([, ms]) => ms)] : [];

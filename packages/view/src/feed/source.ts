@@ -8,6 +8,8 @@ export interface Wish {
   readonly key: string;
   /** The reader's own region. */
   readonly without: string | undefined;
+  /** The same for a stale reader, which wants no other. */
+  readonly only: string | undefined;
   /** Undefined for whole rows. */
   readonly columns: Columns | undefined;
   /** A reader of 0.2.0, which takes only whole states, each in one line. */
@@ -18,7 +20,7 @@ export interface Wish {
 export interface FeedSource {
   /** Undefined while the agent waits for the app itself. Rows that have not changed should be the same objects as before. */
   replyOf(app: string, wish: Wish): AppReply<AnyPart> | undefined;
-  status(): Omit<AgentStatus, "regions">;
+  status(wish: Wish): Omit<AgentStatus, "regions">;
   /** At a router: the same object until the regions change. */
   regions?(): readonly KnownPlace[];
   /** At a router: keeps the app followed for one reader until `release`. Throws `too-many`. */

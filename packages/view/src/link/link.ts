@@ -107,6 +107,12 @@ export class Link<Part> {
     return this.isSilent || this.staleness.sinceMs !== undefined || this.#primary?.isUneven === true;
   }
 
+  /** Its agent answers, and says that it lacks nothing. */
+  get isCurrent(): boolean {
+    const primary = this.#primary;
+    return this.#failure === undefined && primary?.isBehind === false && !primary.isStale && primary.unreached === 0;
+  }
+
   /** Undefined before the first answer. */
   get rttMs(): number | undefined {
     return this.#latency.shortestMs;

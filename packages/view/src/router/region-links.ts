@@ -15,12 +15,17 @@ import type { Connect, RegionPart } from "../wire/messages.js";
 import { type Columns, columnsOf } from "../wire/parts.js";
 import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
 
+export interface RouterMap extends Pick<RouterView, "fib" | "regions" | "complete" | "expected"> {
+  /** This router's copy of the index may lack changes that other routers have, or that it could not store. */
+  readonly isStale?: boolean;
+}
+
 export interface RegionLinksOptions {
   readonly clock: Clock;
   readonly config: RouterConfig;
   readonly linkConfig: LinkConfig;
   readonly connect: Connect<RegionPart>;
-  readonly map: () => Omit<RouterView, "rttMs">;
+  readonly map: () => RouterMap;
   readonly switches: () => Switches;
   readonly onUpdate?: () => void;
 }
@@ -33,6 +38,8 @@ interface Linked {
 }
 
 const LOOK_EVERY_MS = 250;
+/** A heartbeat is overdue after this share of the time for which a region stays fresh. */
+const OVERDUE_SHARE = 0.5;
 
 export class RegionLinks {
   readonly #options: RegionLinksOptions;
@@ -40,6 +47,12 @@ export class RegionLinks {
   readonly #appListeners = new Set<(app: string | undefined) => void>();
   readonly #regionListeners = new Set<(region: string, link: RegionLink | undefined) => void>();
   #doubts = "";
+  #staleSinceMs: number | undefined;
+  /**
+   * Regions that answer while the index is stale, and of which no heartbeat has arrived since that began, or the next one is `overdue`.
+   * Staleness alone says nothing: the survivor of two routers is stale too, and gets every heartbeat.
+   */
+  unheard: { readonly all: readonly string[]; readonly overdue: readonly string[] } = { all: [], overdue: [] };
   #places = "";
   #locations: ReadonlyMap<string, Location | undefined> = new Map();
   #cancelLook: Cancel | undefined;
@@ -59,7 +72,8 @@ export class RegionLinks {
       ...this.#options.map(),
       rttMs: (region) => this.#linked.get(region)?.link.rttMs,
       contactOf: (region) => this.#linked.get(region)?.link.contact,
-      isDoubted: (region) => this.#linked.get(region)?.link.isDoubted === true,
+      isDoubted: (region) => this.#linked.get(region)?.link.isDoubted === true || this.unheard.all.includes(region),
+      unheard: this.unheard.overdue,
     };
   }
 
@@ -101,10 +115,11 @@ export class RegionLinks {
     const { clock, config, switches } = this.#options;
     this.#cancelLook?.();
     this.#cancelLook = clock.after(LOOK_EVERY_MS, () => this.look());
+    this.#findUnheard();
     const [view, now] = [this.view, clock.now()];
     const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
     for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#remove(region, link);
-    const doubts = [view.complete, switches().features.join()];
+    const doubts = [view.complete, switches().features.join(), JSON.stringify(this.unheard)];
     for (const region of regions) {
       const state = view.regions.get(region);
       const { grade } = gradeOf(state, now, config);
@@ -127,6 +142,18 @@ export class RegionLinks {
   close(): void {
     this.#cancelLook?.();
     for (const { link } of this.#linked.values()) link.close();
+  }
+
+  #findUnheard(): void {
+    const { clock, config, map } = this.#options;
+    const [{ regions, isStale = false }, now] = [map(), clock.now()];
+    this.#staleSinceMs = isStale ? (this.#staleSinceMs ?? now.monotonicMs) : undefined;
+    const silentFor = (ms: number): string[] =>
+      [...(isStale ? regions : [])].flatMap(([region, state]) =>
+        gradeOf(state, now, config).ageMs > ms && this.#linked.get(region)?.link.isCurrent === true ? region : [],
+      );
+    const [overdueMs, staleMs] = [config.freshMs * OVERDUE_SHARE, now.monotonicMs - (this.#staleSinceMs ?? 0)];
+    this.unheard = { all: silentFor(Math.min(overdueMs, staleMs)), overdue: silentFor(overdueMs) };
   }
 
   #noteDoubts(doubts: string): void {

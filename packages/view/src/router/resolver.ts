@@ -8,6 +8,7 @@ import {
   type Correction,
   correctionsOf,
   mergeAnswers,
+  needsFallback,
   type Placement,
   type Plan,
   type RegionAnswer,
@@ -61,6 +62,7 @@ export class Resolver {
     const answers = plan.asks.flatMap((ask) => this.#recall(plan, ask) ?? []);
     if (seen === undefined || answers.length < plan.asks.length) return undefined;
     if (answers.some((answer) => answer.outcome !== "here" || answer.isBehind === true)) return undefined;
+    if (plan.fallback.length > 0 && needsFallback(plan, answers)) return undefined;
     const placement = mergeAnswers(plan, answers, clock.now());
     const { edition } = links;
     const parts = placement.regions
@@ -84,9 +86,10 @@ export class Resolver {
       done({ placement: mergeAnswers(plan, answers, clock.now()), corrections: correctionsOf(plan, answers) });
     };
     this.#follow(plan);
-    this.#askAll(plan, plan.asks, (answers) => {
-      if (answers.some(({ outcome }) => outcome === "here")) finish(answers);
-      else this.#askAll(plan, plan.fallback, (more) => finish([...answers, ...more]));
+    this.#askAll(plan, plan.asks, false, (answers) => {
+      if (plan.fallback.length === 0 || !needsFallback(plan, answers)) return finish(answers);
+      const isFound = answers.some(({ outcome }) => outcome === "here");
+      this.#askAll(plan, plan.fallback, isFound, (more) => finish([...answers, ...more]));
     });
   }
 
@@ -110,7 +113,7 @@ export class Resolver {
     return ageMs <= keptMaxMs ? answerOf(region, held.part, agesOf(link, held, nowMs, ageMs)) : undefined;
   }
 
-  #askAll(plan: Plan, asks: readonly Ask[], done: (answers: readonly RegionAnswer[]) => void): void {
+  #askAll(plan: Plan, asks: readonly Ask[], isFound: boolean, done: (answers: readonly RegionAnswer[]) => void): void {
     const { links } = this.#options;
     const answers: RegionAnswer[] = [];
     const take = (answer: RegionAnswer): void => {
@@ -118,7 +121,7 @@ export class Resolver {
     };
     if (asks.length === 0) return done(answers);
     // A silent region would cost its whole deadline. That is only worth it if the caller would get nothing otherwise.
-    const hasOthers = asks.some(({ region }) => !links.to(region).isSilent);
+    const hasOthers = isFound || asks.some(({ region }) => !links.to(region).isSilent);
     for (const ask of asks) {
       const recalled = plan.keptMaxMs > 0 ? this.#recall(plan, ask) : undefined;
       const { isSilent, failure = "" } = links.to(ask.region);

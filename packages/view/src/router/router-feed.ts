@@ -5,15 +5,18 @@ import { Feed } from "../feed/feed.js";
 import type { FeedSource, Wish } from "../feed/source.js";
 import { aged } from "../sources/ages.js";
 import type { View } from "../view.js";
-import type { AppReply, FleetPart, KnownPlace } from "../wire/messages.js";
+import type { AnyPart, AppReply, KnownPlace } from "../wire/messages.js";
 import { hasColumns } from "../wire/parts.js";
 import { HeldApps } from "./held-apps.js";
 import type { RegionLinks } from "./region-links.js";
+import { relayedReply, relayedStatus } from "./relay.js";
+import type { RouterSource } from "./router-source.js";
 
 export interface RouterFeedOptions {
   readonly clock: Clock;
   readonly view: View;
   readonly links: RegionLinks;
+  readonly source: Pick<RouterSource, "relay" | "endRelay">;
   readonly config: ViewConfig;
 }
 
@@ -46,24 +49,30 @@ export class RouterFeed implements FeedSource {
 
   hold(app: string, wish: Wish, reader: object): void {
     this.#held.hold(app, this.#needOf(wish), reader);
+    if (wish.only !== undefined) this.#options.source.relay(app, wish.only);
   }
 
   release(app: string, wish: Wish, reader: object): void {
+    if (wish.only !== undefined) this.#options.source.endRelay(app, wish.only);
     this.#held.release(app, this.#needOf(wish), reader);
   }
 
-  replyOf(app: string, wish: Wish): AppReply<FleetPart> | undefined {
-    const { placement, isPending, isBlind, names, madeMs } = this.#options.view.peek(app, this.#needOf(wish));
+  replyOf(app: string, wish: Wish): AppReply<AnyPart> | undefined {
+    const { clock, links, view } = this.#options;
+    // The view tells of the next change only once it has been asked, so a relay has to ask it too.
+    const { placement, isPending, isBlind, names, madeMs } = view.peek(app, this.#needOf(wish));
+    if (wish.only !== undefined) return relayedReply(links.find(wish.only), app, clock.monotonicMs());
     if (isPending) return undefined;
     const isOther = ({ region }: { readonly region: string }): boolean => region !== wish.without;
-    const sinceMs = this.#options.clock.monotonicMs() - madeMs;
+    const sinceMs = clock.monotonicMs() - madeMs;
     const regions = placement.regions.filter(isOther).map((region) => aged(region, sinceMs));
     const more = { ...(isBlind ? { blind: true as const } : {}), ...(names === undefined ? {} : { names }) };
     return { app, part: { regions, missing: placement.missing.filter(isOther), ...more } };
   }
 
-  status(): Status {
+  status({ only }: Wish): Status {
     const nowMs = this.#options.clock.monotonicMs();
+    if (only !== undefined) return relayedStatus(this.#options.links.find(only), nowMs);
     if (this.#status === undefined || nowMs > this.#status.untilMs) {
       const untilMs = nowMs + STATUS_KEEP_MS;
       this.#status = { untilMs, status: this.#statusAt(untilMs) };
@@ -76,7 +85,10 @@ export class RouterFeed implements FeedSource {
     const { links } = this.#options;
     const all = [...links.all()];
     const working = all.filter(([, { failure, mirror }]) => failure === undefined && mirror.isInUse);
-    const unreached = all.filter(([, it]) => it.failure !== undefined || it.staleness.sinceMs !== undefined).length;
+    const unreached = all.filter(
+      ([region, it]) =>
+        it.failure !== undefined || it.staleness.sinceMs !== undefined || links.unheard.all.includes(region),
+    ).length;
     const lags = working
       .map(([region, { mirror }]) => [region, nowMs - mirror.allCurrentAtMs] as const)
       .filter(([, ms]) => Number.isFinite(ms));

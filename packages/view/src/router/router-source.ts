@@ -4,6 +4,7 @@ import {
   type Correction,
   correctionsOf,
   mergeRegions,
+  needsFallback,
   type Plan,
   planResolve,
   type RegionAnswer,
@@ -55,10 +56,16 @@ export class RouterSource implements ViewSource {
   /** By app, the regions in which it is followed. */
   readonly #followedIn = new Map<string, readonly string[]>();
   readonly #wantRows = new Set<string>();
+  /** Apps without a passing machine. Doubts come and go with every heartbeat of a large fleet, and outdate only these. */
+  readonly #unserved = new Set<string>();
+  /** By app, a region for each stale worker that takes it from there. */
+  readonly #relayed = new Map<string, readonly string[]>();
   readonly #listeners = new Set<(app: string | undefined) => void>();
+  #overdue = "";
 
   constructor(options: RouterSourceOptions) {
     this.#options = options;
+    options.links.onChanged((app) => (app === undefined ? this.#onDoubts() : undefined));
   }
 
   get machines(): number {
@@ -92,6 +99,18 @@ export class RouterSource implements ViewSource {
     for (const name of [app, ...relatedNames(app)]) for (const listener of this.#listeners) listener(name);
   }
 
+  /** Follows a followed app in this region too, whatever the index says, until `endRelay`. */
+  relay(app: string, region: string): void {
+    this.#relayed.set(app, [...(this.#relayed.get(app) ?? []), region]);
+    this.#followIn(app, this.#followedIn.get(app) ?? []);
+  }
+
+  endRelay(app: string, region: string): void {
+    const regions = this.#relayed.get(app) ?? [];
+    if (regions.length > 1) this.#relayed.set(app, regions.toSpliced(regions.indexOf(region), 1));
+    else this.#relayed.delete(app);
+  }
+
   plan(app: string, options: ResolveOptions, more: Partial<RouterConfig> = {}): Plan {
     const { clock, config, links, switches } = this.#options;
     const { features } = switches();
@@ -119,24 +138,24 @@ export class RouterSource implements ViewSource {
     if (need === "rows") this.#wantRows.add(app);
     else this.#wantRows.delete(app);
     this.#followIn(app, need === undefined ? [] : (this.#followedIn.get(app) ?? []));
-    if (need === undefined) this.#followedIn.delete(app);
+    if (need === undefined) for (const apps of [this.#followedIn, this.#unserved]) apps.delete(app);
   }
 
   compose(app: string, need: Need): Composed {
     const { clock, links, viewConfig, onCorrection } = this.#options;
-    const whole = this.plan(app, {}, { instancesMax: viewConfig.appMachinesMax });
-    const expiresAtMs = whole.unasked.length === 0 ? Infinity : whole.plannedMs + UNASKED_AGAIN_MS;
+    const plan = this.plan(app, {}, { instancesMax: viewConfig.appMachinesMax });
+    const expiresAtMs = plan.unasked.length === 0 ? Infinity : plan.plannedMs + UNASKED_AGAIN_MS;
     const heard: Heard = { need, answers: [], awaited: new Set(), liveAges: [], expiresAtMs };
-    for (const ask of whole.asks) this.#hear(app, ask, heard);
-    const isFound = heard.answers.some((it) => it.outcome === "here" || (it.outcome === "unreachable" && it.last));
-    const fallback = isFound || heard.awaited.size > 0 ? [] : whole.fallback;
+    for (const ask of plan.asks) this.#hear(app, ask, heard);
+    const isServed = !needsFallback(plan, heard.answers);
+    if (isServed) this.#unserved.delete(app);
+    else this.#unserved.add(app);
+    const fallback = isServed || heard.awaited.size > 0 ? [] : plan.fallback;
     for (const ask of fallback) this.#hear(app, ask, heard);
     this.#followIn(
       app,
-      [...whole.asks, ...fallback].map(({ region }) => region),
+      [...plan.asks, ...fallback].map(({ region }) => region),
     );
-    // Doubts about other regions come and go with every heartbeat of a large fleet, and must not outdate every app each time.
-    const plan = isFound ? { ...whole, fallback: [], missing: [] } : whole;
     const isTold = ({ region }: Ask): boolean => !heard.awaited.has(region);
     const missing = [...plan.missing, ...[...heard.awaited].map((region) => ({ region, reason: AWAITED }))];
     const told = { ...plan, asks: plan.asks.filter(isTold), fallback: plan.fallback.filter(isTold), missing };
@@ -151,6 +170,13 @@ export class RouterSource implements ViewSource {
       expiresAtMs: heard.expiresAtMs,
       ageMs: ageAt(placement.regions, now.monotonicMs, heard.liveAges),
     };
+  }
+
+  #onDoubts(): void {
+    const overdue = this.#options.links.unheard.overdue.join();
+    const apps = overdue === this.#overdue ? [...this.#unserved] : [...this.#followedIn.keys()];
+    this.#overdue = overdue;
+    for (const app of apps) for (const listener of this.#listeners) listener(app);
   }
 
   #hear(app: string, ask: Ask, heard: Heard): void {
@@ -180,8 +206,10 @@ export class RouterSource implements ViewSource {
     if (answer.outcome === "unreachable" && answer.last) expire(keptUntilMs(ask, link, keeping) + 1);
   }
 
-  #followIn(app: string, regions: readonly string[]): void {
+  #followIn(app: string, planned: readonly string[]): void {
     const { links } = this.#options;
+    const relayed = this.#relayed.get(app);
+    const regions = relayed === undefined ? planned : [...new Set([...planned, ...relayed])];
     for (const region of this.#followedIn.get(app) ?? [])
       if (!regions.includes(region)) links.find(region)?.mirror.drop(app);
     for (const region of regions) links.find(region)?.follow(app, this.#wantRows.has(app));

@@ -30,7 +30,7 @@ export function startRouter(options: RouterOptions): Router {
   const source = new RouterSource({ ...options, links });
   const view = new View({ clock, config: viewConfig, source });
   const resolver = new Resolver({ ...options, links, source, view });
-  const { feed } = new RouterFeed({ clock, view, links, config: viewConfig });
+  const { feed } = new RouterFeed({ clock, view, links, source, config: viewConfig });
   links.look();
   const close = (): void => {
     feed.close();

@@ -16,6 +16,8 @@ import { defaultLinkConfig, defaultViewConfig, type LinkConfig, routerLinkConfig
 import { Feed } from "../feed/feed.js";
 import type { AppReply, Connect, WireReply, RegionPart } from "../wire/messages.js";
 import { type Router, startRouter } from "../router/router.js";
+import type { RouterMap } from "../router/region-links.js";
+import type { OwnRegion } from "../worker/own-region.js";
 import { WorkerSource } from "../worker/worker-source.js";
 import type { Need, Seen } from "../seen.js";
 import { View } from "../view.js";
@@ -146,15 +148,19 @@ export class SmallFleet {
     for (const { source } of this.routers) source.onRoutes(app);
   }
 
-  /** It is served as `router-1`, `router-2`, … */
-  addRouter(viewConfig: Partial<ViewConfig> = {}, linkConfig: Partial<LinkConfig> = {}): Router {
+  /** It is served as `router-1`, `router-2`, … `index` gives it another map than the fleet's. */
+  addRouter(
+    viewConfig: Partial<ViewConfig> = {},
+    linkConfig: Partial<LinkConfig> = {},
+    index?: () => Partial<RouterMap>,
+  ): Router {
     const router = startRouter({
       clock: this.clock,
       config: defaultRouterConfig,
       linkConfig: { ...defaultLinkConfig, ...linkConfig },
       viewConfig: { ...defaultViewConfig, ...viewConfig },
       connect: this.#connect(`router-${this.routers.length + 1}`),
-      map: () => ({ fib: this.fib, regions: this.regions, complete: this.isMapWhole }),
+      map: () => ({ fib: this.fib, regions: this.regions, complete: this.isMapWhole, ...index?.() }),
       switches: () => NOTHING_OFF,
       onCorrection: () => undefined,
     });
@@ -162,7 +168,13 @@ export class SmallFleet {
     return router;
   }
 
-  addWorker(region: string, viewConfig: Partial<ViewConfig> = {}, keepMs = 86_400_000): View {
+  /** `copy` gives it other rows than its region has. */
+  addWorker(
+    region: string,
+    viewConfig: Partial<ViewConfig> = {},
+    keepMs = 86_400_000,
+    copy: Partial<OwnRegion> = {},
+  ): View {
     const config = { ...defaultViewConfig, ...viewConfig };
     const source = new WorkerSource({
       clock: this.clock,
@@ -177,6 +189,7 @@ export class SmallFleet {
         staleMs: () => this.clock.monotonicMs() - (this.workersCutOffSinceMs ?? this.clock.monotonicMs()),
         cutOffSinceMs: () => this.workersCutOffSinceMs,
         onChanged: (listener) => void this.#ownListeners.add((at, app) => (at === region ? listener(app) : undefined)),
+        ...copy,
       },
       rules: defaultEndpointRules,
       keepMs,

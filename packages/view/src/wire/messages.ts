@@ -15,6 +15,8 @@ export type LinkRequest =
   | { readonly all: boolean }
   /** From a worker: leave out this region, which it knows itself. */
   | { readonly without: string }
+  /** From a stale worker: send only this region, as its agents do, and only from one that is current. */
+  | { readonly only: string }
   /** The reply to a `mark`. */
   | { readonly got: number }
   | Question;
@@ -62,7 +64,10 @@ export interface AgentStatus {
   readonly generation: number;
   /** The agent has not caught up with its cluster. */
   readonly behind?: true;
-  /** From a router, the regions that it cannot reach, or only at a stale agent. From a worker, 1 if it hears less than half of its region. */
+  /**
+   * From a router, the regions that it cannot reach, or only at a stale agent, or whose heartbeats its stale index lacks. From a worker, 1 if it
+   * hears less than half of its region.
+   */
   readonly unreached?: number;
   /** From a worker whose copy as a whole may lack changes: it has all that are older than this. */
   readonly stale_ms?: number;
@@ -74,6 +79,8 @@ export interface AgentStatus {
   readonly late?: readonly (readonly [app: string, lagMs: number])[];
   /** From a router: regions whose changes take longer than `lag_ms` says, and by how much. So a slow region does not age the others. */
   readonly slow?: readonly (readonly [region: string, byMs: number])[];
+  /** From a router that has understood `only`. The other fields are then about that region alone. */
+  readonly relays?: true;
   /** From a router, whenever they have changed. */
   readonly regions?: readonly KnownPlace[];
 }

@@ -1,6 +1,6 @@
 /**
- * Fills a worker's view: its own region from its own rows, and all others through a router. Without a router, followed apps stay as last
- * known, and no other app counts as absent.
+ * Fills a worker's view: its own region from its own rows unless those are stale, and all others through a router. Without a router,
+ * followed apps stay as last known, and no other app counts as absent.
  */
 import { type EndpointRules, withTrustedCopies } from "@patina/endpoints";
 import {
@@ -10,36 +10,26 @@ import {
   type Missing,
   nearestFirst,
   type PlacedRegion,
-  type Spellings,
 } from "@patina/placement";
 import type { Clock } from "../clock.js";
 import type { LinkConfig, ViewConfig } from "../config.js";
 import { Link } from "../link/link.js";
-import type { AppReply, Connect, FleetPart, KnownPlace, RegionPart } from "../wire/messages.js";
+import type { AnyPart, Connect, FleetPart, KnownPlace, RegionPart } from "../wire/messages.js";
 import type { Held } from "../link/mirror.js";
 import type { Composed, Need, ViewSource } from "../seen.js";
 import { type Columns, columnsOf } from "../wire/parts.js";
 import { ageAt, aged, fleetAgeOf } from "../sources/ages.js";
+import { BorrowedRegion, LOOK_EVERY_MS } from "./borrowed-region.js";
+import type { OwnRegion } from "./own-region.js";
 import { carryOver, type KeptRegion } from "./carry-over.js";
 import { machinesIn, partFor, rowsAwaitedUntilMs } from "../sources/region-answers.js";
-
-export interface OwnRegion {
-  readonly name: string;
-  replyOf(app: string): AppReply<RegionPart>;
-  spellingsOf(lower: string): Spellings | undefined;
-  /** More than 0 while this agent's copy as a whole may lack changes: it has all that are older than this. */
-  staleMs?(): number;
-  /** Since when this agent hears less than half of its region. */
-  cutOffSinceMs?(): number | undefined;
-  /** The listener is called with an app or name that may have changed, or with undefined for all. */
-  onChanged(listener: (app: string | undefined) => void): void;
-}
 
 export interface WorkerSourceOptions {
   readonly clock: Clock;
   readonly viewConfig: ViewConfig;
   readonly linkConfig: LinkConfig;
-  readonly connect: Connect<FleetPart>;
+  /** A router sends what a connection's first requests ask for. */
+  readonly connect: Connect<AnyPart>;
   readonly routers: () => readonly string[];
   readonly own: OwnRegion;
   readonly rules: EndpointRules;
@@ -58,6 +48,15 @@ interface Far {
   readonly liveAge?: Composed["ageMs"];
 }
 
+/** The own region's share. With a failure, it may have machines beyond those of `here`. */
+export interface Own {
+  readonly here?: PlacedRegion | undefined;
+  readonly failure?: string;
+  readonly isPending?: boolean;
+  /** Only if it comes through a router. */
+  readonly liveAge?: Composed["ageMs"] | undefined;
+}
+
 /** For a question about the own region alone, which lacks nothing without the others. */
 const UNASKED: Far = { regions: [], missing: [], isWhole: true, expiresAtMs: Infinity };
 
@@ -66,11 +65,11 @@ export const ALL_OTHERS = "(all others)";
 
 export class WorkerSource implements ViewSource {
   readonly link: Link<FleetPart>;
+  readonly borrowed: BorrowedRegion;
   readonly #options: WorkerSourceOptions;
   readonly #listeners = new Set<(app: string | undefined) => void>();
   readonly #dropListeners = new Set<(app: string) => void>();
-  /** Apps that only the own region is asked for. The link has the others. */
-  readonly #ownOnly = new Set<string>();
+  readonly #wanted = new Set<string>();
   readonly rules: EndpointRules;
   readonly columns: Columns;
   regions: ReadonlyMap<string, Location | undefined>;
@@ -88,7 +87,7 @@ export class WorkerSource implements ViewSource {
       agents: routers,
       onUpdate: options.onUpdate,
       connect: (api, events) => {
-        const channel = connect(api, events);
+        const channel = (connect as Connect<FleetPart>)(api, events);
         channel.send({ without: own.name });
         return channel;
       },
@@ -96,13 +95,15 @@ export class WorkerSource implements ViewSource {
       merge: (next, before) => carryOver(next, before, options.keepMs),
       onRegions: (places) => this.setRegions(places),
     });
+    this.borrowed = new BorrowedRegion({ ...options, connect: connect as Connect<RegionPart> });
+    this.borrowed.onChanged((app) => this.#tell(app));
     this.link.mirror.onChanged((app) => this.#tell(app));
     this.link.onStanding(() => this.#tellAll());
     own.onChanged((app) => (app === undefined ? this.#tellAll() : this.#tell(app)));
   }
 
   get machines(): number {
-    return this.link.mirror.machines;
+    return this.link.mirror.machines + this.borrowed.machines;
   }
 
   /** From when the own region counts as lost, if a router answers. Infinite while this worker hears at least half of its region. */
@@ -141,8 +142,12 @@ export class WorkerSource implements ViewSource {
   }
 
   want(app: string, need: Need | undefined): void {
-    if (need === "own") this.#ownOnly.add(app);
-    else this.#ownOnly.delete(app);
+    if (need === undefined) {
+      if (this.#wanted.delete(app)) this.borrowed.release(app);
+    } else if (!this.#wanted.has(app)) {
+      this.#wanted.add(app);
+      this.borrowed.hold(app);
+    }
     if (need === "endpoints" || need === "rows") return this.link.follow(app, need === "rows");
     this.link.mirror.drop(app);
     for (const listener of this.#dropListeners) listener(app);
@@ -152,7 +157,7 @@ export class WorkerSource implements ViewSource {
     const { clock, own } = this.#options;
     const [held, nowMs] = [need === "own" ? undefined : this.link.mirror.get(app), clock.monotonicMs()];
     const far = need === "own" ? UNASKED : this.#far(held, need, nowMs);
-    const { here, failure } = this.#own(app, need);
+    const { here, failure, isPending = false, liveAge } = this.own(app, need);
     // Without a router, this worker is more likely to be cut off than its region is to be lost.
     const lostAtMs = far.liveAge === undefined ? Infinity : this.ownRegionLostAtMs;
     const verdict = nowMs >= lostAtMs ? { contact: "lost" as const } : {};
@@ -166,23 +171,33 @@ export class WorkerSource implements ViewSource {
     const placement = { app, result: regions.length > 0 ? "found" : empty, complete, regions, missing } as const;
     // The own region's machines are current whatever the routers do.
     const dependsOnRouter = far.regions.length > 0 || regions.length === 0;
+    const liveAges = [dependsOnRouter ? far.liveAge : undefined, liveAge].filter((it) => it !== undefined);
+    const ownUntilMs = Math.min(isPending ? nowMs + LOOK_EVERY_MS : Infinity, nowMs < lostAtMs ? lostAtMs : Infinity);
     return {
       placement,
-      isPending: far.isPending === true,
+      isPending: isPending || far.isPending === true,
       isBlind: far.isWhole !== true,
       names: joinSpellings(own.spellingsOf(app), held?.part?.names),
-      expiresAtMs: Math.min(far.expiresAtMs, nowMs < lostAtMs ? lostAtMs : Infinity),
-      ageMs: ageAt(regions, nowMs, far.liveAge && dependsOnRouter ? [far.liveAge] : []),
+      expiresAtMs: Math.min(far.expiresAtMs, ownUntilMs),
+      ageMs: ageAt(regions, nowMs, liveAges),
     };
   }
 
-  /** With a failure, the region may have machines beyond those of `here`. */
-  #own(app: string, need: Need): { readonly here?: PlacedRegion | undefined; readonly failure?: string } {
+  /** The app in the own region. Only a followed app is taken from a router. */
+  own(app: string, need: Need): Own {
     const { own } = this.#options;
-    const { part, failure = "" } = own.replyOf(app);
-    if (part === undefined) return { failure };
-    const staleMs = own.staleMs?.() ?? 0;
-    return { here: placedHere(own.name, partFor(need, part), staleMs), ...(staleMs > 0 && { failure: STALE_HERE }) };
+    if (this.borrowed.isAwaited(app)) return { failure: STALE_HERE, isPending: true };
+    const reply = own.replyOf(app);
+    const borrowed = this.borrowed.instead(app, reply.part);
+    const { part, staleMs } = borrowed ?? { part: reply.part, staleMs: own.staleMs?.() ?? 0 };
+    if (part === undefined) return { failure: reply.failure ?? "" };
+    const here = placedHere(own.name, partFor(need, part), staleMs);
+    return { here, liveAge: borrowed?.ageMs, ...(staleMs > 0 && { failure: STALE_HERE }) };
+  }
+
+  close(): void {
+    this.link.close();
+    this.borrowed.close();
   }
 
   #far(held: Readonly<Held<FleetPart>> | undefined, need: Need, nowMs: number): Far {
@@ -226,7 +241,7 @@ export class WorkerSource implements ViewSource {
   }
 
   #tellAll(): void {
-    for (const app of [...this.link.mirror.apps(), ...this.#ownOnly]) this.#tell(app);
+    for (const app of this.#wanted) this.#tell(app);
   }
 
   #tell(app: string): void {

@@ -14,6 +14,8 @@
  *   T11 a machine that moves between regions is never listed twice                       every resolution (tier-clients.ts)
  *   T12 the view of every router and worker lists exactly the started machines            quiet (view-watch.ts)
  *   T13 an answer of a view has every change that is older than its age                  every answer (view-watch.ts)
+ *   T14 a stale worker lists what its current peers hold, and its own writes              while nothing else is wrong (stale-watch.ts)
+ *   T15 no list is complete without a region that a router's stale index lacks            while nothing else is wrong (stale-watch.ts)
  */
 import { compareStamps, type Stamp } from "@patina/base";
 import { testBorderConfig } from "@patina/border";

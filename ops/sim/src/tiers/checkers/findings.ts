@@ -27,6 +27,8 @@ export const TIER_PATHS = [
   "a router alone found an app",
   "a worker answered from its view",
   "a worker answered as last known",
+  "a stale worker took its region from a router",
+  "a stale router found a region that its index lacks",
   "an app was found while all whom borders publish to were down",
   "the tier came back with nothing and was filled by its regions",
   "an app was handed over to another region",

@@ -59,6 +59,8 @@ export class GlobalAgent {
   #hasCompared = false;
   #databases = 0;
   life = 0;
+  /** It does not reach half of the global agents. */
+  isStale = false;
 
   constructor(index: number, host: GlobalHost) {
     this.index = index;
@@ -109,7 +111,13 @@ export class GlobalAgent {
       config: TIER_ROUTER_CONFIG,
       linkConfig: TIER_LINK_CONFIG,
       viewConfig: TIER_VIEW_CONFIG,
-      map: () => ({ fib: rib.fib, regions: rib.regions, complete: this.hasSynced, expected: this.#host.regions }),
+      map: () => ({
+        fib: rib.fib,
+        regions: rib.regions,
+        complete: this.hasSynced,
+        expected: this.#host.regions,
+        isStale: this.isStale,
+      }),
       switches: () => NOTHING_OFF,
       onCorrection: (correction) => this.#host.onCorrection(correction),
     });

@@ -20,4 +20,6 @@ export const TIER_VIEW_CONFIG: ViewConfig = {
   unknownNamesMax: 3,
   idleMs: 6000,
   unknownIdleMs: 2000,
+  borrowAfterMs: 2000,
+  borrowedKeepMs: 5000,
 };

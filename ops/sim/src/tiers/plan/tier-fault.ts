@@ -30,6 +30,17 @@ export type TierFault =
       readonly byMs: number;
       readonly forMs: number;
     }
+  /** The region's first agent cannot store changes, or reaches routers but no peer. Machines are deployed meanwhile. */
+  | { readonly kind: "worker-stale"; readonly region: number; readonly how: "disk" | "cut"; readonly forMs: number }
+  /** A global agent reaches no other one, while an app begins in a further region, and perhaps `stops` in its first. */
+  | {
+      readonly kind: "router-stale";
+      readonly global: number;
+      readonly from: number;
+      readonly to: number;
+      readonly stops: boolean;
+      readonly forMs: number;
+    }
   /** All agents that borders publish to are down. The routers of the regions continue. */
   | { readonly kind: "tier-lost"; readonly disk: DiskFate; readonly forMs: number }
   /** Every global agent and router loses the whole index. */

@@ -59,6 +59,8 @@ const LONG_MS = 14_000;
 /** Share of losses of the global tier that last ten minutes instead of seconds. */
 const LONG_LOSS = 0.04;
 const LONG_LOSS_MS = 600_000;
+/** A stale agent is drawn from a generator of its own, whatever the classes are. */
+const STALE = { odds: 0.5, forMs: 20_000, salt: 0x5741e };
 
 export const TIER_WARM_UP_MS = 6000;
 
@@ -71,6 +73,7 @@ export function tierPlanOf(seed: number): TierPlan {
   const classes = rng.chance(QUIET) ? [] : drawn;
   const endMs = TIER_WARM_UP_MS + 8000 + rng.below(8000);
   const faults = classes.flatMap((name) => drawFaults(rng, name, { regions, agentsPerRegion, cores, endMs }));
+  if (classes.length > 0) faults.push(...drawStale(seed, { regions, agentsPerRegion, cores, endMs }));
   const lastMs = Math.max(endMs, ...faults.map(({ atMs, fault }) => atMs + ("forMs" in fault ? fault.forMs : 0)));
   return {
     regions,
@@ -94,6 +97,18 @@ interface Shape {
   readonly agentsPerRegion: number;
   readonly cores: number;
   readonly endMs: number;
+}
+
+/** These outlast the other faults, since their rules hold only while nothing else is wrong. */
+function drawStale(seed: number, { regions, cores, endMs }: Shape): TimedTierFault[] {
+  const rng = new Rng(seed ^ STALE.salt).fork();
+  if (!rng.chance(STALE.odds)) return [];
+  const [region, atMs, forMs] = [rng.below(regions), Math.round(rng.between(TIER_WARM_UP_MS, endMs)), STALE.forMs];
+  const to = (region + 1 + rng.below(regions - 1)) % regions;
+  const fault: TierFault = rng.chance(0.5)
+    ? { kind: "worker-stale", region, how: rng.chance(0.5) ? "disk" : "cut", forMs }
+    : { kind: "router-stale", global: rng.below(cores + regions), from: region, to, stops: rng.chance(0.5), forMs };
+  return [{ atMs, fault }];
 }
 
 /** One to three occasions before the end. */

@@ -40,6 +40,11 @@ export class RegionAgent implements RegionView {
   /** Limits the apps whose machines the agent sees; undefined for all. */
   sees: ((app: string) => boolean) | undefined;
   lagMs = 0;
+  isDiskFull = false;
+  /** Some member of its region is stale. */
+  isUneven = false;
+  #staleSinceMs: number | undefined;
+  readonly #writtenMs = new Map<string, number>();
   /** Numbers the agent's databases, since each has its own origin. */
   #databases = 0;
   #states = "";
@@ -59,7 +64,28 @@ export class RegionAgent implements RegionView {
     return `${this.nodeId}/${this.#databases}`;
   }
 
+  get staleMs(): number {
+    return this.#staleSinceMs === undefined ? 0 : Math.max(1, this.#options.nowMs() - this.#staleSinceMs);
+  }
+
+  /** `noticedAfterMs` is how long the copy may have been stale already. */
+  noteStale(isStale: boolean, noticedAfterMs: number): void {
+    if (isStale === this.staleMs > 0) return;
+    this.#staleSinceMs = isStale ? this.#options.nowMs() - noticedAfterMs : undefined;
+    this.changed(undefined);
+  }
+
+  noteWritten(id: string): void {
+    this.#writtenMs.set(id, this.#options.nowMs());
+  }
+
+  /** Whether it has written the machine since its copy became stale. */
+  hasWritten(id: string): boolean {
+    return !this.isDiskFull && (this.#writtenMs.get(id) ?? -Infinity) >= (this.#staleSinceMs ?? Infinity);
+  }
+
   start(): Border {
+    this.#writtenMs.clear();
     this.life++;
     this.hasSynced = false;
     this.#heardMs.clear();
@@ -85,7 +111,13 @@ export class RegionAgent implements RegionView {
 
   /** Serves the links of routers until the process ends. */
   serve(clock: Clock): void {
-    const status = () => ({ generation: 1, lag_ms: 0, ...(this.hasSynced ? {} : { behind: true as const }) });
+    const status = () => ({
+      generation: 1,
+      lag_ms: 0,
+      ...(this.hasSynced ? {} : { behind: true as const }),
+      ...(this.staleMs > 0 && { stale_ms: this.staleMs }),
+      ...(this.isUneven && { uneven: true as const }),
+    });
     const feed = new Feed({
       clock,
       appsMax: Infinity,
@@ -171,7 +203,7 @@ export class RegionAgent implements RegionView {
   }
 
   hasGaps(): boolean {
-    return this.detail.hasGaps;
+    return this.detail.hasGaps || this.staleMs > 0;
   }
 }
 

@@ -71,7 +71,7 @@ export class RegionSite {
 
   heal(): void {
     for (const agent of this.agents) {
-      agent.lagMs = 0;
+      [agent.lagMs, agent.isDiskFull] = [0, false];
       this.see(agent, undefined);
       this.startAgent(agent);
     }
@@ -87,7 +87,8 @@ export class RegionSite {
 
   /** Writes a machine's new state at this agent. */
   write(agent: RegionAgent, machine: Omit<MachineRow, "revision">): void {
-    if (!agent.isUp) return;
+    if (!agent.isUp || agent.isDiskFull) return;
+    agent.noteWritten(machine.id);
     const { origin } = agent;
     const hlc = agent.clock.tick(this.#world.now(this.index).wallMs);
     const row = { ...machine, revision: ++this.#revision };
@@ -204,6 +205,7 @@ export class RegionSite {
   }
 
   #take(agent: RegionAgent, entries: readonly DetailEntry[]): void {
+    if (agent.isDiskFull) return;
     const taken = entries.filter((entry) => agent.detail.take(entry));
     for (const { hlc } of taken) agent.clock.observe(hlc);
     for (const { row } of taken) agent.changed(row.app);
@@ -222,6 +224,11 @@ export class RegionSite {
       } else if (agent.isAlone && this.#world.nowMs - (this.#startedMs.get(agent) ?? 0) > ALONE_AFTER_MS) {
         agent.noteSynced();
       }
+      // Half of the region is behind a cut. A process that has ended writes nothing, and does not count.
+      const isCutOff = (this.up.length - 1 - peers.length) * 2 >= this.agents.length;
+      const lacks = agent.staleMs > 0 && peers.some(({ detail }) => detail.size > agent.detail.size);
+      agent.noteStale(agent.isDiskFull || isCutOff || lacks, ROUND_MS);
+      agent.isUneven = this.up.some(({ staleMs }) => staleMs > 0);
       if (agent.hasRegionChanged()) this.step(agent, { kind: "region-changed" });
       if (agent.border?.keepsSummary === false) this.#world.findings.tookPath("a border kept no summary");
     }

@@ -31,6 +31,8 @@ export function startWorkerView(world: TierWorld, region: RegionSite, agent: Reg
       name: region.name,
       replyOf: (app) => agent.replyOf(app),
       spellingsOf: () => undefined,
+      staleMs: () => agent.staleMs,
+      hasWritten: (_app, id) => agent.hasWritten(id),
       onChanged: (listener) => agent.onChanged(listener),
     },
     rules: defaultEndpointRules,

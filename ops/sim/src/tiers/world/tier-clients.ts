@@ -46,7 +46,7 @@ export class TierClients {
 
   /** Writes a machine's row at some running agent of the region, if there is one. */
   write(region: RegionSite, app: string, state: MachineState, machine = 0): void {
-    const agent = this.#rng.pick(region.up);
+    const agent = this.#rng.pick(region.up.filter(({ isDiskFull }) => !isDiskFull));
     if (agent !== undefined) region.write(agent, { id: `${app}-${machine}`, app, state });
   }
 

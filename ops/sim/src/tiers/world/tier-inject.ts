@@ -9,8 +9,9 @@ import type { RegionAgent } from "../region/region-agent.js";
 import type { RegionSite } from "../region/region-site.js";
 import { SETTLED_AFTER_MS } from "../checkers/truth.js";
 import { MOVED_APP } from "./movers.js";
+import { cutFor, staleRouter, staleWorker } from "./stale-faults.js";
 import type { TierWorld } from "./tier-world.js";
-import type { Cut, Site } from "./fleet-network.js";
+import type { Site } from "./fleet-network.js";
 
 /** A blind border sees one app in this many. */
 const SEEN_OF = 8;
@@ -41,6 +42,10 @@ export function injectTier(world: TierWorld, fault: TierFault): void {
       return blind(world, world.region(fault.region), fault.forMs);
     case "agent-lags":
       return lag(world, world.region(fault.region).agents[fault.agent], fault);
+    case "worker-stale":
+      return staleWorker(world, fault);
+    case "router-stale":
+      return staleRouter(world, fault);
     case "clear-region":
       return clear(world, world.region(fault.region));
     case "flap":
@@ -85,11 +90,6 @@ function injectGlobal(world: TierWorld, fault: GlobalFault): void {
     default:
       return unreachable(fault);
   }
-}
-
-function cutFor(world: TierWorld, forMs: number, cut: Cut): void {
-  world.network.cut(cut);
-  world.after(forMs, "joined", () => world.network.join(cut));
 }
 
 function stopFor(

@@ -1,0 +1,39 @@
+/** What a router tells a stale worker about that worker's own region: only what a current agent of the region has sent. */
+import type { FeedSource } from "../feed/source.js";
+import type { RegionLink } from "../sources/region-answers.js";
+import type { AppReply, RegionPart } from "../wire/messages.js";
+
+const NOT_CURRENT = "the router reaches no agent of the region that is current";
+
+/** Undefined while the app's rows are on their way. */
+export function relayedReply(
+  link: RegionLink | undefined,
+  app: string,
+  nowMs: number,
+): AppReply<RegionPart> | undefined {
+  const held = link?.mirror.get(app);
+  if (link?.isCurrent !== true || held === undefined) return { app, failure: NOT_CURRENT };
+  const { part, failure, staleSinceMs, atMs } = held;
+  if (failure !== undefined) return { app, failure };
+  // A part from the link's former agent may be as stale as the worker's own.
+  if (staleSinceMs !== undefined) return { app, failure: "its present agent has not sent the app yet" };
+  if (part === undefined || part.short === true) return undefined;
+  return { app, part: part.age_ms === undefined ? part : { ...part, age_ms: Math.ceil(part.age_ms + nowMs - atMs) } };
+}
+
+/** Flaws of other regions and of the index do not count, since nothing that is relayed depends on them. */
+export function relayedStatus(link: RegionLink | undefined, nowMs: number): ReturnType<FeedSource["status"]> {
+  const lagMs = nowMs - (link?.mirror.allCurrentAtMs ?? -Infinity);
+  if (link === undefined || !Number.isFinite(lagMs)) return { generation: 0, lag_ms: 0, relays: true, unreached: 1 };
+  const staleMs = link.staleness.msAt(nowMs);
+  return {
+    generation: 0,
+    lag_ms: lagMs,
+    late: link.mirror
+      .lateApps()
+      .flatMap(([app, atMs]) => (Number.isFinite(atMs) ? [[app, nowMs - atMs] as const] : [])),
+    relays: true,
+    ...(!link.isCurrent && { unreached: 1 }),
+    ...(staleMs > 0 && { stale_ms: staleMs }),
+  };
+}

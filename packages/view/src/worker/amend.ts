@@ -1,0 +1,59 @@
+/**
+ * Adds to a region's word what only a worker behind a cut knows: that it runs, and what it has written since. All else is the region's word,
+ * so drains, removals and claims hold although the worker's own copy lacks them.
+ */
+import { type EndpointRules, machineIdOf, type MachineRow, WORKER_COLUMN } from "@patina/endpoints";
+import type { RegionPart } from "../wire/messages.js";
+
+export interface Knowledge {
+  readonly worker: string | undefined;
+  readonly rules: EndpointRules;
+  /** The app in the worker's own copy. */
+  readonly own: RegionPart | undefined;
+  readonly hasWritten: (id: string) => boolean;
+}
+
+/** The same object if the worker has nothing to add. */
+export function amended(told: RegionPart, knowledge: Knowledge): RegionPart {
+  return withOwnWorker(withOwnWrites(told, knowledge), knowledge);
+}
+
+function withOwnWrites(told: RegionPart, { own, rules, hasWritten }: Knowledge): RegionPart {
+  if (own === undefined) return told;
+  const writtenIn = ({ machines }: RegionPart): Map<string, MachineRow> =>
+    new Map(machines.map((row) => [machineIdOf(row, rules), row] as const).filter(([id]) => hasWritten(id)));
+  const [theirs, mine] = [writtenIn(told), writtenIn(own)];
+  const columns = Object.keys(told.hosts ?? { [WORKER_COLUMN]: {} });
+  const isUntold = (id: string): boolean => {
+    const [their, my] = [theirs.get(id), mine.get(id)];
+    if (their === undefined || my === undefined) return true;
+    const isClaimed = columns.some((column) => their[column] !== my[column]);
+    return !isClaimed && JSON.stringify(their) !== JSON.stringify(my);
+  };
+  const untold = new Set([...theirs.keys(), ...mine.keys()].filter(isUntold));
+  if (untold.size === 0) return told;
+  const machines = [
+    ...told.machines.filter((row) => !untold.has(machineIdOf(row, rules))),
+    ...[...mine].filter(([id]) => untold.has(id)).map(([, row]) => row),
+  ];
+  if (told.class === null) return { ...own, machines };
+  return { ...told, class: own.class === "serving" ? own.class : told.class, machines };
+}
+
+/** A bar in `out` still hides the machines. So does what the worker has said about itself and its registrars behind the cut. */
+function withOwnWorker(told: RegionPart, { worker, own }: Knowledge): RegionPart {
+  const { hosts = {}, out = {} } = told;
+  if (worker === undefined || !Object.values(hosts).some((down) => Object.hasOwn(down, worker))) return told;
+  const isBarred = (part: RegionPart | undefined): boolean => Object.hasOwn(part?.out?.workers ?? {}, worker);
+  if (out.drained === true || isBarred(told) || isBarred(own)) return told;
+  const others = Object.entries(hosts).map(([column, down]) => {
+    return [column, Object.fromEntries(Object.entries(down).filter(([name]) => name !== worker))] as const;
+  });
+  const isOwn = (prefix: string): boolean => prefix.startsWith(`${worker}/`);
+  const registrars = [
+    ...(out.registrars ?? []).filter((it) => !isOwn(it)),
+    ...(own?.out?.registrars ?? []).filter(isOwn),
+  ];
+  const said = registrars.length + (out.registrars?.length ?? 0) === 0 ? {} : { out: { ...out, registrars } };
+  return { ...told, hosts: Object.fromEntries(others), ...said };
+}

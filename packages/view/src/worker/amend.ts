@@ -18,7 +18,7 @@ export function amended(told: RegionPart, knowledge: Knowledge): RegionPart {
   return withOwnWorker(withOwnWrites(told, knowledge), knowledge);
 }
 
-function withOwnWrites(told: RegionPart, { own, rules, hasWritten }: Knowledge): RegionPart {
+function withOwnWrites(told: RegionPart, { worker, own, rules, hasWritten }: Knowledge): RegionPart {
   if (own === undefined) return told;
   const writtenIn = ({ machines }: RegionPart): Map<string, MachineRow> =>
     new Map(machines.map((row) => [machineIdOf(row, rules), row] as const).filter(([id]) => hasWritten(id)));
@@ -26,8 +26,8 @@ function withOwnWrites(told: RegionPart, { own, rules, hasWritten }: Knowledge):
   const columns = Object.keys(told.hosts ?? { [WORKER_COLUMN]: {} });
   const isUntold = (id: string): boolean => {
     const [their, my] = [theirs.get(id), mine.get(id)];
-    if (their === undefined || my === undefined) return true;
-    const isClaimed = columns.some((column) => their[column] !== my[column]);
+    if (their === undefined) return true;
+    const isClaimed = columns.some((column) => Boolean(their[column]) && their[column] !== (my?.[column] ?? worker));
     return !isClaimed && JSON.stringify(their) !== JSON.stringify(my);
   };
   const untold = new Set([...theirs.keys(), ...mine.keys()].filter(isUntold));

@@ -71,7 +71,7 @@ export class GlobalTier {
     const resolving: Resolving = new Resolving({
       map: () => {
         const { fib, regions } = rib;
-        const isStale = daemon.freshness.staleSinceMs !== undefined || daemon.store.refusesWrites;
+        const isStale = daemon.freshness.late.size > 0 || daemon.store.refusesWrites;
         return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: borders.regions, isStale };
       },
       switches: () => files.switches,

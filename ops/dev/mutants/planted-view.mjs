@@ -10,6 +10,27 @@ const TRAFFIC = "ops/e2e/src/placement/traffic.network.proof.test.ts";
 
 export const PLANTED_VIEW = [
   {
+    name: "view: a stale worker stays with its own copy",
+    file: `${VIEW}/worker/borrowed-region.ts`,
+    from: "staleMs >= viewConfig.borrowAfterMs)",
+    to: "staleMs >= viewConfig.borrowAfterMs * Infinity)",
+    test: FLEETS,
+  },
+  {
+    name: "view: a stale router asks no region that its index lacks",
+    file: `${VIEW}/router/region-links.ts`,
+    from: "overdue: silentFor(overdueMs) }",
+    to: "overdue: silentFor(Infinity) }",
+    test: FLEETS,
+  },
+  {
+    name: "view: a change that a router withholds ages no list",
+    file: `${VIEW}/feed/topic.ts`,
+    from: "this.isWithheld = reply === undefined;",
+    to: "this.isWithheld = false;",
+    test: `${VIEW}/stale-router.test.ts`,
+  },
+  {
     name: "view: a frozen agent keeps the followed apps",
     file: `${VIEW}/link/link.ts`,
     from: "!this.#isHeard(nowMs, leaveAfterMs))",

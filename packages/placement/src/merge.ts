@@ -4,7 +4,15 @@
  * its age; other regions are not affected. `absent` requires an answer from every region that could have the app.
  */
 import type { Now } from "@patina/base";
-import { type Contact, cutMachines, type Endpoint, type EndpointRules, placesOf, type RegionMachines, whyOut } from "@patina/endpoints";
+import {
+  type Contact,
+  cutMachines,
+  type Endpoint,
+  type EndpointRules,
+  placesOf,
+  type RegionMachines,
+  whyOut,
+} from "@patina/endpoints";
 import type { PlacementClass } from "./fib.js";
 import type { Grade } from "./grade.js";
 import type { Ask, Missing, Plan } from "./plan.js";

@@ -95,9 +95,21 @@ test("a region in doubt makes only lists without a passing machine incomplete, f
   await fleet.clock.run(6000);
   expect([await answer(), await answer("idle")]).toEqual([
     ["old", true],
-    ["", false],
+    [undefined, false],
   ]);
   fleet.set("running", "fra-1");
   await fleet.clock.run(3000);
   expect(await answer("idle")).toEqual(["", true]);
+});
+
+test("a worker's list ages while its router waits for a region in doubt", async () => {
+  const worker = fleet.addWorker("syd");
+  await fleet.seen(worker, "web");
+  cutIndex("fra");
+  await fleet.clock.run(1000);
+  fleet.set("frozen", "fra-1");
+  fleet.put("iad", "web", STOPPED);
+  await fleet.clock.run(1200);
+  expect(idsOf(worker.peek("web"))).toEqual(["old"]);
+  expect(worker.peek("web").ageMs(fleet.clock.monotonicMs())).toBeGreaterThanOrEqual(1190);
 });

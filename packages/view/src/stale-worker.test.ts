@@ -138,7 +138,7 @@ test.each<[string, RegionPart, readonly InstanceRow[], string, string]>([
   ["obeys a removal", partOf([row("b")]), [row("a", "self"), row("b")], "", "b"],
   ["obeys a claim", partOf([row("a", "gone"), row("b")], SILENT), [row("a", "self")], "a", "b"],
   ["obeys a claim of what it has deleted", partOf([row("a")]), [], "a", "a"],
-  ["lists what it has started", partOf([row("b")]), [row("a", "self")], "a", "b,a"],
+  ["lists what it has started", partOf([row("b")]), [row("a", "self")], "a", "a,b"],
   ["lists its first machine", partOf([], { class: null }), [row("a", "self"), row("b")], "a", "a"],
   ["hides what it has stopped", partOf([row("a", "self"), row("b")], SILENT), [row("a", "self", "stopped")], "a", "b"],
   ["hides what it has deleted", partOf([row("a", "self"), row("b")], SILENT), [], "a", "b"],

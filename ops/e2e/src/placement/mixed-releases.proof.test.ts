@@ -5,6 +5,9 @@ import { buildRelease, DEFAULT_APP, type Host, hasRelease, LAST_RELEASE, Observe
 import { expect, onTestFinished, test } from "vitest";
 import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.js";
 
+/** A stale worker has turned to a router by then, if that can help. */
+const BORROWED_BY_MS = 12_000;
+
 test.skipIf(!hasRelease("b5eda3d")).each([LAST_RELEASE, "b5eda3d"] as const)(
   "every interface that a host has is right, whether its routers and regions run %s or today's release",
   async (commit) => {
@@ -103,6 +106,38 @@ test.skipIf(!hasRelease("84c443d")).each([LAST_RELEASE, "84c443d"] as const)(
     await expectAllRight();
     await router.upgrade();
     await expectAllRight();
+  },
+  600_000,
+);
+
+test.skipIf(!hasRelease(LAST_RELEASE))(
+  "a stale worker answers from its own copy until it and its router run today's release",
+  async () => {
+    const release = buildRelease(LAST_RELEASE);
+    const fleet = await startQuietFleet({ global: 0, iad: 0 });
+    onTestFinished(async () => fleet.stop());
+    const router = await fleet.add("global", { release });
+    const peers = [await fleet.add("iad"), await fleet.add("iad", { release }), await fleet.add("iad")];
+    const [newWorker, oldWorker] = [await fleet.add("iad"), await fleet.add("iad", { release })];
+    await fleet.machines.spread(DEFAULT_APP, 1, peers);
+    await untilConsistent(fleet);
+    await fleet.untilEqual("iad");
+    fleet.cutOff([newWorker, oldWorker], peers);
+    await fleet.machines.spread(DEFAULT_APP, 1, peers);
+
+    async function untilLists(host: Host, machines: number, isOld: boolean): Promise<void> {
+      type List = { complete: boolean; ageMs: number; endpoints?: unknown[] };
+      const standing = async () => {
+        const list = await host.client.request<List>(`/v1/apps/${DEFAULT_APP}/endpoints`, { accept: [503] });
+        return [list.endpoints?.length, list.complete, list.ageMs > BORROWED_BY_MS];
+      };
+      await expect.poll(standing, { timeout: 60_000 }).toEqual([machines, !isOld, isOld]);
+    }
+
+    for (const host of [newWorker, oldWorker]) await untilLists(host, 1, true);
+    await router.upgrade();
+    await untilLists(newWorker, 2, false);
+    await untilLists(oldWorker, 1, true);
   },
   600_000,
 );

@@ -79,7 +79,7 @@ export class Outbox implements TopicReader, TurnTaker {
   *lateApps(): Iterable<readonly [string, number]> {
     yield* this.#late;
     for (const [app, { sinceMs }] of this.#transfers) yield [app, sinceMs];
-    for (const [app, sinceMs] of this.#parts.topics.resting)
+    for (const [app, sinceMs] of this.#parts.topics.waiting())
       if (sinceMs !== undefined && this.wants(app)) yield [app, sinceMs];
   }
 

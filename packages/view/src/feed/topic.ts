@@ -38,6 +38,8 @@ export class Topic<Reader> {
   followers = 0;
   /** The time spent on reading and writing since somebody last set this to 0. */
   workedMs = 0;
+  /** The source had no state to tell when it was last read. */
+  isWithheld = false;
   readonly #options: FeedOptions;
   #present: Edition | undefined;
   #readMs = -Infinity;
@@ -106,6 +108,7 @@ export class Topic<Reader> {
   }
 
   #take(reply: AppReply<AnyPart> | undefined): void {
+    this.isWithheld = reply === undefined;
     if (reply === undefined) return;
     const [before, { part }] = [this.#present, reply];
     const patch = before?.reply.part && part && patchOf(before.reply.part, part, this.wish.columns);

@@ -27,6 +27,8 @@ export class Topics {
   readonly #changed: Backlog;
   /** Apps that rest, with the time of the first change that waits. */
   readonly #resting = new Map<string, number | undefined>();
+  /** Apps whose readers keep an earlier state while the source waits for a further region, with the time of the first change since. */
+  readonly #withheld = new Map<string, number>();
 
   constructor(options: FeedOptions) {
     this.#options = options;
@@ -37,13 +39,15 @@ export class Topics {
     });
   }
 
-  /** How long the oldest change has waited, apart from those of `resting`. */
+  /** How long the oldest change has waited, apart from those of `waiting`. */
   get lagMs(): number {
     return this.#changed.lagMs;
   }
 
-  get resting(): ReadonlyMap<string, number | undefined> {
-    return this.#resting;
+  /** Apps that rest or are withheld, with the time of the first change that waits. */
+  *waiting(): Iterable<readonly [string, number | undefined]> {
+    yield* this.#resting;
+    yield* this.#withheld;
   }
 
   join(app: string, wish: Wish, reader: TopicReader): Topic<TopicReader> {
@@ -57,6 +61,7 @@ export class Topics {
   leave(topic: Topic<TopicReader>, reader: TopicReader): void {
     if (!topic.readers.delete(reader) || topic.readers.size > 0) return;
     const others = this.#byApp.get(topic.app)?.filter((it) => it !== topic) ?? [];
+    if (!others.some(({ isWithheld }) => isWithheld)) this.#withheld.delete(topic.app);
     if (others.length === 0) this.#byApp.delete(topic.app);
     else this.#byApp.set(topic.app, others);
   }
@@ -95,6 +100,8 @@ export class Topics {
       workMs += topic.workedMs + topic.readers.size * READER_MS;
       topic.workedMs = 0;
     }
+    if (!topics.some(({ isRead, isWithheld }) => isRead && isWithheld)) this.#withheld.delete(app);
+    else if (!this.#withheld.has(app)) this.#withheld.set(app, sinceMs);
     for (const reader of this.listers) reader.changed(app, sinceMs, isLate);
     const size = topics.some(({ machines }) => machines >= LARGE_MACHINES) ? "large" : "usual";
     const restMs = Math.min(REST_MAX_MS[size], workMs * REST_FACTOR);

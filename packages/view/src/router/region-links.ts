@@ -16,7 +16,7 @@ import { type Columns, columnsOf } from "../wire/parts.js";
 import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
 
 export interface RouterMap extends Pick<RouterView, "fib" | "regions" | "complete" | "expected"> {
-  /** This router's copy of the index may lack changes that other routers have, or that it could not store. */
+  /** This router's copy of the index may lack changes: it cannot store them, or some other router is late. A region publishes to only one. */
   readonly isStale?: boolean;
 }
 

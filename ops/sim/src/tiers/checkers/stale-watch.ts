@@ -71,11 +71,12 @@ export class StaleWatch {
     this.#repeat(() => {
       const isDue = this.#isCalmSince(startedMs + 2 * LAG_MS);
       for (const view of [router(), ...regions.map(({ agents }) => agents[0]?.view)])
-        this.#ask(view, app, (seen) => {
+        this.#ask(view, app, (seen, name) => {
           if (!isDue || !region.up.every((it) => it.classOf(app) === "serving")) return;
           const { complete, regions: listed } = seen.placement;
           const isListed = listed.some((it) => it.region === region.name && it.instances.length > 0);
-          if (complete && !isListed) findings.violated("T15", `a complete list of ${app} lacks ${region.name}`);
+          if (complete && !isListed)
+            findings.violated("T15", `${name} calls ${app} complete without ${region.name} at ${this.#world.nowMs} ms`);
           if (isListed && view === router()) findings.tookPath("a stale router found a region that its index lacks");
         });
     });
@@ -88,10 +89,11 @@ export class StaleWatch {
   }
 
   /** Only an answer that comes at once is judged, since the truth may change while another waits. */
-  #ask(view: View | undefined, app: string, judge: (seen: Seen) => void): void {
+  #ask(view: View | undefined, app: string, judge: (seen: Seen, name: string) => void): void {
     const { views, nowMs } = this.#world;
     const asked = views.all().find((it) => it.view === view);
-    if (asked !== undefined) views.ask(asked, app, (seen) => (this.#world.nowMs === nowMs ? judge(seen) : undefined));
+    if (asked !== undefined)
+      views.ask(asked, app, (seen) => (this.#world.nowMs === nowMs ? judge(seen, asked.name) : undefined));
   }
 
   /** Whether this time has passed, and nothing else keeps the agent from a current one. */
@@ -99,7 +101,11 @@ export class StaleWatch {
     const { plan, nowMs } = this.#world;
     const isTrouble = plan.faults.some(({ atMs, fault }) => {
       if (fault === this.#fault || HARMLESS.includes(fault.kind) || atMs > nowMs) return false;
-      return nowMs < atMs + ("forMs" in fault ? fault.forMs : 0) + CALM_AFTER_MS;
+      // A router that has lost its index behind a cut has no address of some regions until that ends.
+      const losesIndex =
+        fault.kind === "index-lost" || ("disk" in fault && fault.disk === "lost" && !("agent" in fault));
+      const judgedMs = losesIndex && this.#fault.kind === "router-stale" ? this.#beganMs : nowMs;
+      return judgedMs < atMs + ("forMs" in fault ? fault.forMs : 0) + CALM_AFTER_MS;
     });
     return nowMs >= sinceMs && plan.lossProbability === 0 && !isTrouble;
   }

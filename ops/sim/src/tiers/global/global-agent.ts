@@ -59,7 +59,7 @@ export class GlobalAgent {
   #hasCompared = false;
   #databases = 0;
   life = 0;
-  /** It does not reach half of the global agents. */
+  /** It does not reach some other global agent. */
   isStale = false;
 
   constructor(index: number, host: GlobalHost) {

@@ -181,7 +181,7 @@ export class GlobalSites {
       const peers = up.filter(
         (each) => each !== agent && network.isOpen(this.site(agent.index), this.site(each.index)),
       );
-      agent.isStale = (peers.length + 1) * 2 <= this.agents.length;
+      agent.isStale = peers.length + 1 < this.agents.length;
       const peer = rng.pick(peers);
       if (peer === undefined) continue;
       agent.join([...peer.table.states()]);

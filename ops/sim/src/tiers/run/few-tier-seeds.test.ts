@@ -3,12 +3,24 @@ import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { shrinkPlan } from "../../shrink/shrink.js";
 import { parseTierPlan } from "../plan/tier-plan-text.js";
+import { tierPlanOf } from "../plan/tier-plan.js";
 import { runTierSeed } from "./run-tier-seed.js";
 
-const SEEDS = Array.from({ length: sized(10, 60) }, (_, n) => n + 1);
+/** In seed 290 a router withheld a change without counting its age. */
+const SEEDS = [...Array.from({ length: sized(10, 60) }, (_, n) => n + 1), 290];
 
 test.each(SEEDS)("seed %i passes", { timeout: 60_000 }, (seed) => {
   expect(runTierSeed(seed).problems).toEqual([]);
+});
+
+// In this fleet, the third region publishes to the first global agent. So it is the majority whose index lacks the app.
+test.each([
+  { kind: "router-stale", global: 0, from: 1, to: 2, stops: false, forMs: 8000 },
+  { kind: "worker-stale", region: 0, how: "disk", forMs: 15_000 },
+  { kind: "worker-stale", region: 0, how: "cut", forMs: 15_000 },
+] as const)("a stale agent turns to a current one: %o", { timeout: 60_000 }, (fault) => {
+  const plan = { ...tierPlanOf(249), faults: [{ atMs: 6000, fault }], faultsEndMs: 6000 + fault.forMs };
+  expect(runTierSeed(249, plan).problems).toEqual([]);
 });
 
 test("the same seed gives the same trace", { timeout: 60_000 }, () => {

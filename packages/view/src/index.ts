@@ -30,7 +30,6 @@ export { type RegionLink, sizeOfRegionPart } from "./sources/region-answers.js";
 export { RegionLinks, type RouterMap } from "./router/region-links.js";
 export type { Recalled, Resolved } from "./router/resolver.js";
 export { type Router, startRouter } from "./router/router.js";
-export type { BorrowedRegion } from "./worker/borrowed-region.js";
 export type { OwnRegion } from "./worker/own-region.js";
 export { ALL_OTHERS, placedHere, WorkerSource } from "./worker/worker-source.js";
 export { type Need, Seen } from "./seen.js";

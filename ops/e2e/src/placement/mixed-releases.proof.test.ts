@@ -122,7 +122,7 @@ test.skipIf(!hasRelease(LAST_RELEASE))(
     await fleet.machines.spread(DEFAULT_APP, 1, peers);
     await untilConsistent(fleet);
     await fleet.untilEqual("iad");
-    fleet.cutOff([newWorker, oldWorker], peers);
+    await fleet.cutOff([newWorker, oldWorker], peers);
     await fleet.machines.spread(DEFAULT_APP, 1, peers);
 
     async function untilLists(host: Host, machines: number, isOld: boolean): Promise<void> {

@@ -87,7 +87,7 @@ export class WorkerSource implements ViewSource {
       agents: routers,
       onUpdate: options.onUpdate,
       connect: (api, events) => {
-        const channel = (connect as Connect<FleetPart>)(api, events);
+        const channel = connect(api, events);
         channel.send({ without: own.name });
         return channel;
       },
@@ -95,7 +95,7 @@ export class WorkerSource implements ViewSource {
       merge: (next, before) => carryOver(next, before, options.keepMs),
       onRegions: (places) => this.setRegions(places),
     });
-    this.borrowed = new BorrowedRegion({ ...options, connect: connect as Connect<RegionPart> });
+    this.borrowed = new BorrowedRegion(options);
     this.borrowed.onChanged((app) => this.#tell(app));
     this.link.mirror.onChanged((app) => this.#tell(app));
     this.link.onStanding(() => this.#tellAll());

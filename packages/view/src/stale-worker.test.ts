@@ -44,7 +44,9 @@ beforeEach(async () => {
     for (const listener of listeners) listener(undefined);
   };
   worker = fleet.addWorker("iad", {}, undefined, {
-    replyOf: (app) => ({ app, part: partOf([row("old")]) }),
+    worker: "self",
+    replyOf: (app) => ({ app, part: partOf([row("old"), ...(app === "mine" ? [row("own", "self")] : [])]) }),
+    hasWritten: (_app, id) => id === "own",
     staleMs: () => fleet.clock.monotonicMs() - (staleSinceMs ?? fleet.clock.monotonicMs()),
     onChanged: (listener) => void listeners.push(listener),
   });
@@ -115,6 +117,16 @@ test("it finds the router that reaches its region", async () => {
   setStale(true);
   await fleet.clock.run(BORROWED_MS + 3000);
   expect(listed()).toBe("new");
+});
+
+test("a removal hides what it has written behind a cut, although no row of the region names it", async () => {
+  setStale(true);
+  await fleet.seen(worker, "mine", "own");
+  await fleet.clock.run(BORROWED_MS);
+  expect([listed("mine"), worker.peek("mine", "own").placement.complete]).toEqual(["own", false]);
+  for (const agent of iad) agent.barred = ["self"];
+  await fleet.clock.run(2000);
+  expect(listed("mine")).toBe("");
 });
 
 const SILENT = { hosts: { worker: { self: "dead", gone: "dead" } } } as const;

@@ -33,6 +33,8 @@ interface Registered {
 
 /** Rows may name any number of workers. Beyond this, their registrars are read again. */
 const WORKERS_KEPT_MAX = 20_000;
+/** Of the workers that routers are told of. A host that still runs is among the last that were drained or removed. */
+const BARRED_MAX = 256;
 
 export class Vouching {
   readonly formerHosts: FormerHosts;
@@ -42,6 +44,7 @@ export class Vouching {
   /** By worker, for those that an answer has named. */
   readonly #registered = new Map<string, Registered>();
   readonly #listeners = new Set<(workers: readonly string[] | undefined) => void>();
+  #barred: readonly string[] | undefined;
 
   constructor(daemon: Pick<Daemon, "store" | "onEvent" | "hasSynced">, workers: Workers, addressColumn: string) {
     this.formerHosts = new FormerHosts(daemon, workers, addressColumn);
@@ -49,12 +52,15 @@ export class Vouching {
     this.#store = daemon.store;
     this.#workers = workers;
     workers.onChanged((changed) => {
+      this.#barred = undefined;
       for (const worker of changed) this.formerHosts.forget(worker);
       this.#tell(changed);
     });
     daemon.onEvent((event) => {
       if (event.kind !== "changed") return;
       const rows = event.rows.filter(({ table }) => table === ORDERS.table || table === this.#store.registrars.table);
+      if (event.rows.some(({ table }) => table === ORDERS.table || table === WORKERS_TABLE_NAME))
+        this.#barred = undefined;
       const changed = [...new Set([...rows.map(({ key }) => String(key[0])), ...this.#retaken(event.rows)])];
       for (const worker of changed) {
         this.#registered.delete(worker);
@@ -78,6 +84,21 @@ export class Vouching {
   /** What an operator or the host itself has ordered. */
   orderFor(worker: string): Bar | undefined {
     return orderedBar(this.#store.orders.of(worker), this.#workers.nodesOf(worker));
+  }
+
+  /** See `AgentStatus.barred`. */
+  get barred(): readonly string[] {
+    const latestMs = (worker: string): number =>
+      Math.max(...Object.values(this.#store.orders.of(worker)).map((order) => order?.atMs ?? 0));
+    return (this.#barred ??= [
+      ...(this.isRegionDrained ? [WHOLE_REGION] : []),
+      ...this.#workers
+        .names()
+        .flatMap((worker) => (this.orderFor(worker) === undefined ? [] : [{ worker, atMs: latestMs(worker) }]))
+        .sort((a, b) => b.atMs - a.atMs)
+        .slice(0, BARRED_MAX)
+        .map(({ worker }) => worker),
+    ]);
   }
 
   /** An automatic removal holds only while the worker's agent is away. */

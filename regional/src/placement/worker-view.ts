@@ -99,7 +99,7 @@ function linkFault({ failure }: WorkerSource["link"]): string | undefined {
     : `this worker reaches no router, so it lists other regions' machines as last known: ${failure}`;
 }
 
-function feedOf({ daemon, detail, workers }: WorkerViewOptions, parts: RegionParts, waiting: Waiting): Feed {
+function feedOf({ daemon, detail, workers, vouching }: WorkerViewOptions, parts: RegionParts, waiting: Waiting): Feed {
   const { generation } = daemon.store.cluster;
   const feed = new Feed({
     clock,
@@ -109,6 +109,7 @@ function feedOf({ daemon, detail, workers }: WorkerViewOptions, parts: RegionPar
       status: () => ({
         generation,
         lag_ms: 0,
+        barred: vouching.barred,
         ...(daemon.hasSynced ? {} : { behind: true }),
         ...(workers.cutOffSinceMs === undefined ? {} : { unreached: 1 }),
         ...(daemon.freshness.staleSinceMs === undefined ? {} : { stale_ms: staleMsOf(daemon) }),

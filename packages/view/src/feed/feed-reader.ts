@@ -31,6 +31,7 @@ export class FeedReader {
   /** For short records and for rows. They are fixed by the first app. */
   #wishes: readonly [Wish, Wish] | undefined;
   #regions: readonly KnownPlace[] | undefined;
+  #barred: readonly string[] | undefined;
   #isClosed = false;
 
   constructor(parts: ReaderParts) {
@@ -114,7 +115,7 @@ export class FeedReader {
     if (this.#isClosed || this.#parts.output.isFull()) return;
     const { source } = this.#parts.options;
     const { replies, owed } = this.#repliesTo(apps);
-    const { lag_ms: lagMs, late, ...status } = source.status(this.#wishOf(true));
+    const { lag_ms: lagMs, late, barred, ...status } = source.status(this.#wishOf(true));
     // A reader of 0.2.0 knows only one lag.
     const others =
       this.#columns === undefined ? [status.stale_ms ?? 0, ...(status.slow ?? []).map(([, ms]) => ms)] : [];
@@ -124,11 +125,12 @@ export class FeedReader {
       ...status,
       ...this.#lags(lagMs + Math.max(0, ...others), late),
       ...(regions !== this.#regions && { regions }),
+      ...(barred !== this.#barred && { barred }),
       ...(recent === true && { recent: this.#parts.recent.apps() }),
       ...(owed.length > 0 && { owed }),
       ...more,
     });
-    this.#regions = regions;
+    [this.#regions, this.#barred] = [regions, barred];
     this.#outbox.send(replies.length === 0 ? head : `${head.slice(0, -1)},"apps":[${replies.join()}]}`);
   }
 

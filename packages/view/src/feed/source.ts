@@ -20,6 +20,7 @@ export interface Wish {
 export interface FeedSource {
   /** Undefined while the agent waits for the app itself. Rows that have not changed should be the same objects as before. */
   replyOf(app: string, wish: Wish): AppReply<AnyPart> | undefined;
+  /** Its `barred` is the same object until that changes. */
   status(wish: Wish): Omit<AgentStatus, "regions">;
   /** At a router: the same object until the regions change. */
   regions?(): readonly KnownPlace[];

@@ -113,6 +113,11 @@ export class Link<Part> {
     return this.#failure === undefined && primary?.isBehind === false && !primary.isStale && primary.unreached === 0;
   }
 
+  /** See `AgentStatus.barred`. Undefined while no agent has told. */
+  get barred(): readonly string[] | undefined {
+    return this.#primary?.barred;
+  }
+
   /** Undefined before the first answer. */
   get rttMs(): number | undefined {
     return this.#latency.shortestMs;

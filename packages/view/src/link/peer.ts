@@ -31,6 +31,7 @@ export class Peer<Part> {
   unreached = 0;
   isStale = false;
   isUneven = false;
+  barred: readonly string[] | undefined;
   /** Its cluster no longer names it. */
   isUnlisted = false;
   /** Since when it has had `flaws`. */
@@ -104,9 +105,9 @@ export class Peer<Part> {
     return { sentMs, isTypical };
   }
 
-  noteStatus({ behind, unreached = 0, stale_ms: staleMs, uneven }: AgentStatus, nowMs: number): void {
+  noteStatus({ behind, unreached = 0, stale_ms: staleMs, uneven, barred }: AgentStatus, nowMs: number): void {
     [this.isBehind, this.isStale, this.isUneven] = [behind === true, staleMs !== undefined, uneven === true];
-    this.unreached = unreached;
+    [this.unreached, this.barred] = [unreached, barred ?? this.barred];
     this.flawedSinceMs = this.flaws === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
     // An agent with flaws goes to the end of the order, so that the next comparison is with another one.
     if (!this.isBehind) [this.#failures, this.failedMs] = [0, this.flaws === 0 ? -Infinity : nowMs];

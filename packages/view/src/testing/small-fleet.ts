@@ -69,6 +69,7 @@ export interface RegionAgent extends Served {
   isCutOff?: boolean;
   staleSinceMs?: number | undefined;
   isUneven?: boolean;
+  barred?: readonly string[];
 }
 
 const ONE_WAY_MS = 5;
@@ -106,6 +107,7 @@ export class SmallFleet {
         status: () => ({
           generation: agent.generation,
           lag_ms: 0,
+          barred: agent.barred,
           ...(agent.isBehind ? { behind: true as const } : {}),
           ...(agent.isCutOff === true ? { unreached: 1 } : {}),
           ...(agent.staleSinceMs === undefined ? {} : { stale_ms: clock.monotonicMs() - agent.staleSinceMs }),

@@ -81,6 +81,11 @@ export interface AgentStatus {
   readonly slow?: readonly (readonly [region: string, byMs: number])[];
   /** From a router that has understood `only`. The other fields are then about that region alone. */
   readonly relays?: true;
+  /**
+   * From a worker and a relay, whenever they have changed: the workers that were drained or removed last, and an empty name for a drained region.
+   * A removal deletes its worker's rows, so no app's state could tell that worker.
+   */
+  readonly barred?: readonly string[] | undefined;
   /** From a router, whenever they have changed. */
   readonly regions?: readonly KnownPlace[];
 }

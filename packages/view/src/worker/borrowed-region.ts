@@ -5,7 +5,7 @@
  *   own copy ──stale for borrowAfterMs──► asks the routers ──one is current──► borrows ──the copy is current──► own copy
  *                                                ▲──none has been current for borrowedKeepMs──┘
  */
-import type { EndpointRules } from "@patina/endpoints";
+import { type EndpointRules, WHOLE_REGION } from "@patina/endpoints";
 import type { Cancel, Clock } from "../clock.js";
 import { borrowingLinkConfig, type LinkConfig, type ViewConfig } from "../config.js";
 import { Link } from "../link/link.js";
@@ -50,6 +50,8 @@ export class BorrowedRegion {
   readonly #listeners = new Set<(app: string) => void>();
   #link: RegionLink | undefined;
   #cancelLook: Cancel | undefined;
+  /** The region has drained or removed this worker, which then has nothing to add. */
+  #isBarred = false;
   #isClosed = false;
 
   constructor(options: BorrowedRegionOptions) {
@@ -97,7 +99,7 @@ export class BorrowedRegion {
     const { age_ms: lateMs } = held.part;
     const told = lateMs === undefined ? held.part : { ...held.part, age_ms: Math.ceil(lateMs + nowMs - held.atMs) };
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
-    const part = amended(told, { worker: own.worker, rules, own: ownPart, hasWritten });
+    const part = this.#isBarred ? told : amended(told, { worker: own.worker, rules, own: ownPart, hasWritten });
     const keptMs = standing === "kept" ? this.#ageMs(app, nowMs) : 0;
     const staleMs = Math.max(keptMs, part === told ? 0 : this.#staleMs);
     return { part, staleMs, ageMs: regionAgeOf(link.mirror, held, own.name) };
@@ -115,7 +117,7 @@ export class BorrowedRegion {
 
   /** It repeats while the own copy is stale. */
   #look(): void {
-    const { clock, viewConfig } = this.#options;
+    const { clock, own, viewConfig } = this.#options;
     const staleMs = this.#isClosed ? 0 : this.#staleMs;
     this.#cancelLook?.();
     this.#cancelLook = staleMs === 0 ? undefined : clock.after(LOOK_EVERY_MS, () => this.#look());
@@ -125,7 +127,10 @@ export class BorrowedRegion {
     } else if (staleMs >= viewConfig.borrowAfterMs) this.#link ??= this.#open();
     // While no router is current, the link only asks. So the halves of a region cost a router no app.
     if (this.#link?.isCurrent === true) for (const app of this.#holders.keys()) this.#link.follow(app, true);
-    for (const app of this.#link?.mirror.apps() ?? this.#standings.keys()) if (this.#judge(app)) this.#tell(app);
+    const [wasBarred, barred] = [this.#isBarred, this.#link === undefined ? [] : this.#link.barred];
+    this.#isBarred = barred?.some((name) => name === own.worker || name === WHOLE_REGION) ?? wasBarred;
+    for (const app of this.#link?.mirror.apps() ?? this.#standings.keys())
+      if (this.#judge(app) || this.#isBarred !== wasBarred) this.#tell(app);
   }
 
   #open(): RegionLink {

@@ -91,10 +91,15 @@ describe("two routers and two regions", { ...needsRealNetwork(), timeout: 300_00
     const isRefusing = async (): Promise<boolean> => {
       const prefix = `filler-${++round}-`;
       await fleet.host("iad-1").client.transact([[filler, [prefix, prefix]]]);
-      return until("it refuses", async () => (await findingsOf(router)).includes("refuses writes"), 2000).then(
-        () => true,
-        () => false,
+      const other = must(
+        fleet.hosts("global").find((it) => it !== router),
+        "another router",
       );
+      const refuses = async (): Promise<boolean> => (await findingsOf(router)).includes("refuses writes");
+      const isPublished = async (): Promise<boolean> =>
+        (await other.client.query(["SELECT 1 FROM placements WHERE app LIKE ?", [`${prefix}%`]])).rows.length > 0;
+      await until("the apps are published", async () => (await refuses()) || isPublished(), WITHIN_MS);
+      return refuses();
     };
     await play(async () => {
       router.fillDisk();

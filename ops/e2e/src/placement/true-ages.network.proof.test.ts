@@ -108,8 +108,8 @@ describe("a region of four workers, a far worker and a router", { ...needsRealNe
     const writer = must(those[0], "a worker");
     const said = await play({ these: [sick], those, writers: [writer] }, { ...packets, cause }, async ([app = ""]) => {
       await fleet.machines.spread(own, LARGE_WRITE, [sick]);
-      await until("the sick worker says that it lacks changes", async () => !(await listAt(sick, app)).complete);
-      for (const host of [writer, fleet.host("fra-1")]) {
+      await until("the sick worker says that it lacks changes", async () => !(await listAt(sick, own)).complete);
+      for (const host of [writer, fleet.host("fra-1"), sick]) {
         await until("the sick worker's app ages", async () => (await listAt(host, own)).ageMs > 2000);
         const isFresh = async (): Promise<boolean> => {
           const { complete, endpoints } = await listAt(host, app, "?max_age=2");

@@ -1,4 +1,5 @@
 /** The recent round trips of a link. */
+import type { LinkConfig } from "../config.js";
 
 const SAMPLES_MAX = 64;
 /** Fewer make no percentile. */
@@ -20,5 +21,12 @@ export class Latency {
     const sorted = this.#samples.toSorted((a, b) => a - b);
     [this.shortestMs] = sorted;
     if (sorted.length >= SAMPLES_MIN) this.p95Ms = sorted[Math.ceil(sorted.length * 0.95) - 1];
+  }
+
+  /** How long to wait for an agent before another one is asked as well. */
+  hedgeMs({ hedgeMs, hedgeMinMs, askTimeoutMs }: LinkConfig): number {
+    const { p95Ms, shortestMs = 0 } = this;
+    const usualMs = p95Ms === undefined ? hedgeMs + shortestMs : p95Ms * 1.5;
+    return Math.min(Math.max(usualMs, hedgeMinMs), askTimeoutMs / 2);
   }
 }

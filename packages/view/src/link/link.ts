@@ -289,7 +289,7 @@ export class Link<Part> {
       round.reasons.push(...untried.slice(0, config.attemptsMax).map(({ api, failure }) => `${api}: ${failure}`));
       return this.#giveUp(round);
     }
-    const hedgeMs = this.#hedgeMs();
+    const hedgeMs = this.#latency.hedgeMs(config);
     const isLate = peer.owesMs(nowMs) > hedgeMs && nowMs - peer.heardMs > hedgeMs;
     round.tried.add(peer);
     round.open.add(peer);
@@ -299,13 +299,6 @@ export class Link<Part> {
     // Without hedging, the link's own questions still find out that an agent is silent.
     if (round.callers.length > 0 && mayHedge?.() === false) return;
     round.cancelHedge = clock.after(isLate ? 0 : hedgeMs, () => this.#askNext(round));
-  }
-
-  #hedgeMs(): number {
-    const { hedgeMs, hedgeMinMs, askTimeoutMs } = this.#options.config;
-    const { p95Ms, shortestMs = 0 } = this.#latency;
-    const usualMs = p95Ms === undefined ? hedgeMs + shortestMs : p95Ms * 1.5;
-    return Math.min(Math.max(usualMs, hedgeMinMs), askTimeoutMs / 2);
   }
 
   #onReply(peer: Peer<Part>, reply: LinkReply<Part>): void {

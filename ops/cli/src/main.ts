@@ -1,11 +1,13 @@
 /** The `patina` command: parses the arguments, runs one command and sets the exit status. */
 import { asAppError, ERRORS, EXIT } from "@patina/base";
+import { waitForFarAddresses } from "@patina/system";
 import { CommanderError } from "commander";
 import { pc } from "./colours.js";
 import { note } from "./output.js";
 import { programFor } from "./program.js";
 import { withCommentsAsSql } from "./sql-comments.js";
 
+waitForFarAddresses();
 const program = await programFor(process.argv[2]);
 
 // A reader that closes the pipe early (`| head`) must not end a restore that is under way.

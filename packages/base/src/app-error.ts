@@ -23,8 +23,9 @@ export class AppError extends Error {
   }
 }
 
-/** The message of any thrown value. */
+/** The message of any thrown value. A connection to a name with several addresses fails with one error for each, and no message. */
 export function messageOf(thrown: unknown): string {
+  if (thrown instanceof AggregateError && thrown.message === "") return thrown.errors.map(messageOf).join(", ");
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 

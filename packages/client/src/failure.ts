@@ -34,7 +34,7 @@ export function errorIn({ status, headers }: Pick<Response, "status" | "headers"
 /** Of an error that `fetch` has thrown. Browsers give no cause, so there every request may have run. */
 export function unanswered(url: string, thrown: unknown): Failure {
   const cause = causeOf(thrown);
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = reasonOf(cause);
   return {
     error: new PatinaError("agent-unreachable", `${url} does not answer: ${reason}`, { hint: remedyOf(cause), cause }),
     mayHaveRun: !(thrown instanceof NotSent || isUnsent(cause)),
@@ -60,6 +60,12 @@ export function writeError(error: PatinaError): PatinaError {
 
 function causeOf(thrown: unknown): unknown {
   return thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause : thrown;
+}
+
+/** A connection to a name with several addresses fails with one error for each, and no message. */
+function reasonOf(cause: unknown): string {
+  if (cause instanceof AggregateError && cause.message === "") return cause.errors.map(reasonOf).join(", ");
+  return cause instanceof Error ? cause.message : String(cause);
 }
 
 function remedyOf(cause: unknown): string | undefined {

@@ -8,6 +8,8 @@ export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
 /** Shorter than an agent keeps an idle connection: a write on one that is closing would have an unknown outcome. */
 const IDLE_MS = 4000;
+/** For each address of a name but the last. Node's own 250 ms are less than a round trip between continents. */
+const ADDRESS_WITHIN_MS = 1000;
 const WITHOUT_BODY = [204, 205, 304];
 
 /** Throws `bad-request` outside Node, and for a text without a certificate. */
@@ -18,7 +20,12 @@ export function fetchTrusting(ca: string | Uint8Array): Fetch {
   // Not an import, which a bundler for browsers would try to follow.
   const https = (globalThis as Partial<typeof globalThis>).process?.getBuiltinModule("node:https");
   if (https === undefined) throw refused("ca works only in Node", "Add the authority to the browser's certificates.");
-  const agent = new https.Agent({ ca: pem, keepAlive: true, timeout: IDLE_MS });
+  const agent = new https.Agent({
+    ca: pem,
+    keepAlive: true,
+    timeout: IDLE_MS,
+    autoSelectFamilyAttemptTimeout: ADDRESS_WITHIN_MS,
+  });
   let usedMs = 0;
   return async (url, init) => {
     if (!/^https:/i.test(url)) return fetch(url, init);

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { AppError, asAppError, messageOf, printableLines } from "@patina/base";
-import { limitHeapGrowth, lowerHelperThreadPriority, readSqlFiles } from "@patina/system";
+import { limitHeapGrowth, lowerHelperThreadPriority, readSqlFiles, waitForFarAddresses } from "@patina/system";
 
 export interface Stoppable {
   stop(): Promise<void>;
@@ -41,6 +41,7 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
   const onFatal = (error: AppError): void => {
     setTimeout(() => exitWith(error), LAST_ANSWERS_MS); // Callers of refused writes still get their answers.
   };
+  waitForFarAddresses();
   lowerHelperThreadPriority();
   process.umask(process.umask(OTHERS) | OTHERS);
   let running: Stoppable | undefined;

@@ -9,6 +9,7 @@ export { decodePem } from "./text/pem.js";
 export { readSqlFiles } from "./text/sql-files.js";
 export { decodeText, readTextFile } from "./text/text-file.js";
 export { openText, type TextStream } from "./text/text-stream.js";
+export { waitForFarAddresses } from "./far-addresses.js";
 export { fileMark } from "./file-mark.js";
 export { everySeconds, everySecondsAlone, type Stop } from "./repeat.js";
 export { Closing } from "./closing.js";

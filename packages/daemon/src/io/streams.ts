@@ -248,7 +248,7 @@ export class Streams {
     socket.on("upgrade", (response) => this.#silences.set(socket, new Silence(response.socket)));
     socket.on("message", (data: RawData) => this.#events.onFrame(stream, data as Buffer));
     socket.on("error", (thrown: NodeJS.ErrnoException) => {
-      reason = thrown.message; // The "close" event follows and reports the reason.
+      reason = messageOf(thrown); // The "close" event follows and reports the reason.
       isRefused = thrown.code === "ECONNREFUSED";
     });
     socket.on("close", () => {

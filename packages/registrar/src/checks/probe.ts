@@ -46,7 +46,7 @@ function titleOf({ kind, method }: Check, target: string): string {
   return `HTTP ${method} ${target.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//")}`;
 }
 
-/** A host with several addresses fails with one error for each, and no message. */
+/** `dial` fails with an error for each way to the host, the best first. */
 function reasonOf(thrown: unknown): string {
   return thrown instanceof AggregateError ? reasonOf(thrown.errors[0]) : messageOf(thrown);
 }

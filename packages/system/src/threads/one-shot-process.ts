@@ -6,6 +6,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { Worker } from "node:worker_threads";
 import { AppError } from "@patina/base";
 import pLimit from "p-limit";
+import { waitForFarAddresses } from "../far-addresses.js";
 import { everySeconds } from "../repeat.js";
 import { becomeExpendable } from "./expendable.js";
 import { errorOf, replyTo, stopping, type ThreadReply, workFailed } from "./reply.js";
@@ -106,6 +107,7 @@ async function outcomeOf(child: ChildProcess, silentSecondsMax: number): Promise
 
 /** The side of the process: performs its agent's request with low priority. */
 export function answerOnce<Request>(perform: (request: Request) => unknown): void {
+  waitForFarAddresses();
   lowerHelperThreadPriority();
   becomeExpendable();
   new Worker(GIVE_SIGNS_OF_LIFE, { eval: true }).unref();

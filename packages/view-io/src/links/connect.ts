@@ -52,7 +52,7 @@ class SocketChannel<Part> implements Channel {
         .on("error", () => undefined)
         .terminate();
     this.#close = drop;
-    socket.on("error", (error) => this.#fail(`it does not answer: ${error.message}`));
+    socket.on("error", (error) => this.#fail(`it does not answer: ${messageOf(error)}`));
     socket.on("close", () => this.#fail("it closed the connection"));
     socket.on("message", (data: Buffer) => this.#onMessage(data.toString()));
     let connection: Socket | undefined;

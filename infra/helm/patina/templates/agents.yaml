@@ -59,6 +59,8 @@ spec:
       affinity: {{ toJson . }}
       {{- end }}
       serviceAccountName: {{ $name }}
+      # The hook's five seconds count, and an agent's own stop takes up to ten.
+      terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
         - { topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: {{ $labels }} } }
       initContainers:
@@ -89,6 +91,8 @@ spec:
             - { name: api, containerPort: 8080 }
             - { name: gossip, containerPort: 7946 }
             - { name: gossip-udp, containerPort: 7946, protocol: UDP }
+          # Kubernetes stops a pod while its Services still lead there. Node waits, since the action `sleep` needs Kubernetes 1.30.
+          lifecycle: { preStop: { exec: { command: [node, -e, "setTimeout(() => {}, 5000)"] } } }
           # The port opens only after a restore, which gets half an hour.
           startupProbe: { httpGet: { path: /livez, port: api }, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 900 }
           # Longer than the agent's own watchdog, which leaves a report.

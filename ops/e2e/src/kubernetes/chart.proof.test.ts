@@ -36,6 +36,7 @@ test.each([
     /(\/run\/key[^]*){2}\{"name":"key"\}/,
   ],
   ["extraVolumeMounts[0].name=key", /schema[^]*mountPath/],
+  ["cluster=global", /terminationGracePeriodSeconds: 30[^]*name: agent[^]*preStop: \{ exec: \{ command: \[node, /],
   ["memoryMiB=1024", /memoryMiB must be at least 2048/],
   ["cluster=global,registrar.name=east", /The registrar belongs to a region/],
   ["image=", /Set image/],

@@ -5,13 +5,17 @@
 import { chownSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
+import { monotonicMs } from "@patina/system";
 import {
   CHECKOUT,
   type CommandLine,
   expectThat,
+  expectWithin,
   type Kubernetes,
   type Network,
+  outputOf,
   run,
+  runCommand,
   Service,
   until,
 } from "@patina/testkit";
@@ -33,6 +37,7 @@ interface Container {
   readonly envFrom?: readonly { secretRef: { name: string } }[];
   readonly volumeMounts: readonly { name: string; mountPath: string; readOnly?: boolean }[];
   readonly ports?: readonly { name: string; containerPort: number }[];
+  readonly lifecycle?: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
   readonly startupProbe?: Probe;
   readonly livenessProbe?: Probe;
   readonly readinessProbe?: Probe;
@@ -51,6 +56,7 @@ interface Pod {
   readonly spec: {
     readonly subdomain?: string;
     readonly serviceAccountName: string;
+    readonly terminationGracePeriodSeconds: number;
     readonly securityContext: { readonly runAsUser: number; readonly fsGroup: number };
     readonly initContainers?: readonly Container[];
     readonly containers: readonly Container[];
@@ -63,6 +69,8 @@ interface Placed {
   /** Its place in the network. No other pod ever gets it. */
   readonly slot: number;
   readonly services: Service[];
+  /** The containers' hooks `preStop`. */
+  readonly hooks: CommandLine[];
 }
 
 export class Kubelet {
@@ -101,7 +109,7 @@ export class Kubelet {
       WITHIN_MS,
     );
     const fresh = items.filter(({ metadata }) => !this.#placed.has(metadata.name));
-    const placed = fresh.map((pod): Placed => ({ pod, slot: this.#slots++, services: [] }));
+    const placed = fresh.map((pod): Placed => ({ pod, slot: this.#slots++, services: [], hooks: [] }));
     for (const each of placed) this.#placed.set(each.pod.metadata.name, each);
     this.#writeNames();
     await Promise.all(placed.map(async (each) => this.#run(each)));
@@ -109,7 +117,11 @@ export class Kubelet {
 
   /** Its controller then makes it again. */
   async deletePod(name: string, how: "stop" | "kill"): Promise<void> {
-    await Promise.all(must(this.#placed.get(name), name).services.map(async (service) => service[how]()));
+    const { pod, services, hooks } = must(this.#placed.get(name), name);
+    const beganMs = monotonicMs();
+    if (how === "stop") for (const [program, ...args] of hooks) await outputOf(runCommand(program, args));
+    await Promise.all(services.map(async (service) => service[how]()));
+    expectWithin(pod.spec.terminationGracePeriodSeconds * 1000, monotonicMs() - beganMs);
     this.#placed.delete(name);
     this.#writeNames();
     await this.#kubernetes.call("DELETE", `${CORE}/pods/${name}?gracePeriodSeconds=0`);
@@ -142,6 +154,9 @@ export class Kubelet {
     const ip = this.ipOf(metadata.name);
     for (const container of spec.containers) {
       const service = await start(container);
+      const hook = container.lifecycle?.preStop.exec;
+      if (hook !== undefined)
+        placed.hooks.push(await this.#commandOf(placed, { ...container, ...hook, args: [] }, volumes));
       for (const { httpGet } of [container.startupProbe, container.livenessProbe, container.readinessProbe].flatMap(
         (it) => it ?? [],
       )) {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { must } from "@patina/base";
 import { startCephServer } from "@patina/checkpoint/testing";
-import { monotonicMs } from "@patina/system";
+import { monotonicMs, whyUnreachable } from "@patina/system";
 import {
   actAsOperator,
   CHECKOUT,
@@ -34,6 +34,8 @@ const PODS = 6;
 /** Each start of a pod takes another address. */
 const ADDRESSES = 4 * PODS;
 const WITHIN_MS = 120_000;
+/** Services lead to a deleted pod until every node has changed its rules. */
+const SERVICE_LAG_MS = 3000;
 
 const apiOf = (pod: string): string => `https://${pod}.${pod.replace(/-\d+$/, "")}.default.svc.cluster.local:8080`;
 const clientOf = (pod: string): PatinaClient => new PatinaClient(apiOf(pod));
@@ -128,6 +130,19 @@ async function checkXds(kubelet: Kubelet): Promise<void> {
   client.close();
 }
 
+/** Stops a pod as a rolling restart does, while new connections still arrive through its Services. */
+async function stopInUse(kubelet: Kubelet, pod: string): Promise<void> {
+  const [ip, endMs] = [kubelet.ipOf(pod), monotonicMs() + SERVICE_LAG_MS];
+  const isLeftAlone = async (): Promise<boolean> => {
+    for (const port of [8080, 18000]) {
+      const why = await whyUnreachable(`${ip}:${port}`);
+      expectThat(why === undefined, `${pod} accepts connections while it is in its Services: ${why}`);
+    }
+    return monotonicMs() > endMs;
+  };
+  await Promise.all([until(`the Services have left ${pod}`, isLeftAlone), kubelet.deletePod(pod, "stop")]);
+}
+
 async function restore(kubelet: Kubelet): Promise<void> {
   // The registrar would write its own rows again, so only this one proves the restore.
   await clientOf("iad-2").transact(["INSERT INTO machines (id, app) VALUES ('kept', 'db')"]);
@@ -166,18 +181,21 @@ await playInSandbox("the Helm chart", async (dir) => {
     await grow(kubernetes, 1);
     await checkXds(kubelet);
   });
-  await step("the region's pods get new addresses in turn, then all pods at once", async () => {
-    for (const pod of REGION) {
-      await kubelet.deletePod(pod, "stop");
+  await step(
+    "the region's pods get new addresses in turn and refuse no connection, then all pods at once",
+    async () => {
+      for (const pod of REGION) {
+        await stopInUse(kubelet, pod);
+        await kubelet.runPods(PODS);
+      }
+      await grow(kubernetes, 2);
+      await Promise.all(kubelet.names.map(async (pod) => kubelet.deletePod(pod, "kill")));
       await kubelet.runPods(PODS);
-    }
-    await grow(kubernetes, 2);
-    await Promise.all(kubelet.names.map(async (pod) => kubelet.deletePod(pod, "kill")));
-    await kubelet.runPods(PODS);
-    expectThat((await untilFormed()).join() === nodes.join(), "the pods are the same nodes as before");
-    await grow(kubernetes, 3);
-    await untilWell();
-  });
+      expectThat((await untilFormed()).join() === nodes.join(), "the pods are the same nodes as before");
+      await grow(kubernetes, 3);
+      await untilWell();
+    },
+  );
   await step("the region loses all volumes, and restores itself from S3", async () => {
     await restore(kubelet);
     await grow(kubernetes, 4);

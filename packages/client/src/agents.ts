@@ -1,4 +1,5 @@
 /** The agents that a program has named, in the order in which to ask them, and the way to one of them. */
+import { Preference } from "./preference.js";
 import type { Fetch } from "./trusting-fetch.js";
 import { jsonOf } from "./values.js";
 
@@ -13,23 +14,27 @@ export interface Ask {
 }
 
 export class Agents {
+  /** The order for lists of an app. */
+  readonly preference: Preference;
   readonly #token: string | undefined;
   readonly #fetch: Fetch;
   #urls: readonly string[];
 
   constructor(urls: readonly string[], token: string | undefined, fetch: Fetch) {
     this.#urls = [...new Set(urls.map((url) => url.replace(/\/$/, "")))];
+    this.preference = new Preference(this.#urls);
     this.#token = token;
     this.#fetch = fetch;
   }
 
-  /** A failure replaces the list, so it does not disturb the loops of other calls. */
+  /** The order for rows and writes. A failure replaces the list, so it does not disturb the loops of other calls. */
   get urls(): readonly string[] {
     return this.#urls;
   }
 
   /** Later calls ask this agent last. */
   demote(failed: string): void {
+    this.preference.noteFailure(failed);
     this.#urls = [...this.#urls.filter((url) => url !== failed), ...this.#urls.filter((url) => url === failed)];
   }
 

@@ -185,3 +185,60 @@ test("mistakes of the program are refused before anything is sent, and no error 
   await expect(patina.resolve("..")).rejects.toEqual(refusal);
   await expect(patina.watch("..").next()).rejects.toEqual(refusal);
 });
+
+test("no list waits for a first agent that is frozen, and that agent has one trial at a time", async () => {
+  let isFrozen = true;
+  const found = (app: string): string => `{"result":"found","app":"${app}"}`;
+  const held: (() => void)[] = [];
+  const a = await serve((_, response) => {
+    if (!isFrozen) response.end(found("a"));
+    else if (a.requests === 1) response.destroy();
+    else held.push(() => response.end(found("a")));
+  });
+  const b = await serve((_, response) => void response.end(found("b")));
+  const patina = connect([a.url, b.url]);
+  const answering = async (): Promise<string> => (await patina.endpoints("web")).app;
+  await expect.poll(async () => [await answering(), held.length]).toEqual(["b", 1]);
+  expect([await answering(), await answering(), a.requests]).toEqual(["b", "b", 2]);
+  isFrozen = false;
+  for (const answer of held) answer();
+  await expect.poll(answering).toBe("a");
+});
+
+test("a watch does not return to a first agent that cannot tell where the app is", { timeout: 30_000 }, async () => {
+  const lineOf = (more: object): string => `${JSON.stringify({ snapshot: { regions: [], ...more }, token: "1" })}\n`;
+  const a = await serve((_, response) => {
+    if (a.requests === 1) response.destroy();
+    else response.write(lineOf(a.requests === 2 ? { missing: [], complete: false } : { app: "a", complete: true }));
+  });
+  const b = await serve((_, response) => void response.write(lineOf({ app: "b", complete: true })));
+  const retried: unknown[] = [];
+  const seen: string[] = [];
+  for await (const { app } of connect([a.url, b.url], { onRetry: (error) => retried.push(error) }).watch("web"))
+    if (seen.push(app) === 2) break;
+  expect([seen, a.requests, b.requests, retried.length]).toEqual([["b", "a"], 4, 1, 1]);
+});
+
+test("an earlier agent's watch gets its list from that agent, without a lost region, and starts over if that fails", async () => {
+  const regions = [{ region: "fra" }, { region: "iad" }, { region: "syd", contact: "lost" }];
+  const endpoints = ["iad", "fra", "syd"].map((region) => ({
+    region,
+    health: region === "syd" ? "critical" : "passing",
+  }));
+  const paths: unknown[] = [];
+  const earlier = await serve(({ url }, response) => {
+    if (paths.push(url) === 2) response.destroy();
+    else if (url?.includes("/watch") === true)
+      response.write(`${JSON.stringify({ snapshot: { app: "web", regions }, token: "1" })}\n`);
+    else response.end(JSON.stringify({ result: "found", complete: false, endpoints }));
+  });
+  const watch = connect(earlier.url, { onRetry: () => undefined }).watch("web", { tags: ["a"] });
+  expect((await watch.next()).value).toMatchObject({
+    complete: false,
+    endpoints: endpoints.slice(0, 2),
+    regions: [regions[1], regions[0], regions[2]],
+  });
+  await watch.return();
+  const asked = ["/v1/apps/web/watch?everywhere=true&tag=a", "/v1/apps/web/endpoints?tag=a"];
+  expect(paths).toEqual([...asked, ...asked]);
+});

@@ -2,6 +2,7 @@
 import { type Agents, anyOf, type Ask } from "./agents.js";
 import { errorIn, type Failure, isRefusal, noAgent, unanswered, writeError } from "./failure.js";
 import { PatinaError } from "./patina-error.js";
+import { TRIAL_WITHIN_MS } from "./preference.js";
 
 export interface Caller {
   readonly agents: Agents;
@@ -20,6 +21,8 @@ export interface Answer {
 export interface Call<T> extends Ask {
   /** It may not run twice. */
   readonly isWrite?: true;
+  /** It asks for an app's list, and so returns to the agent that was named first. */
+  readonly isList?: true;
   /** Statuses that are answers, besides those below 300. */
   readonly accept?: readonly number[];
   /** True for an answer with such a status that is no error, even if it has the code of one. */
@@ -35,16 +38,19 @@ const TIMER_MAX_MS = 2 ** 31 - 1;
 
 /** Asks each agent at most once, until one answers. A write goes to the next agent only if it provably did not run. */
 export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
-  const { agents, timeoutMs, deadlineMs, signal } = caller;
+  const { agents, deadlineMs, signal } = caller;
   const beganMs = performance.now();
   let failed: PatinaError | undefined;
-  for (const url of agents.urls) {
+  for (const url of request.isList === true ? agents.preference.urls : agents.urls) {
     signal?.throwIfAborted();
     const leftMs = Math.floor(deadlineMs - (performance.now() - beganMs));
     if (!(leftMs > 1))
       throw failed ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
-    const outcome = await askOne(caller, url, request, Math.min(timeoutMs, leftMs, TIMER_MAX_MS));
-    if ("value" in outcome) return outcome.value;
+    const outcome = await askOne(caller, url, request, leftMs);
+    if ("value" in outcome) {
+      if (request.isList === true) lookBack(caller, url, request);
+      return outcome.value;
+    }
     const { error, mayHaveRun } = outcome;
     const isAborted = signal?.aborted === true;
     if (!isAborted && (error.retryable || error.status >= 500)) agents.demote(url);
@@ -57,12 +63,22 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   throw failed ?? noAgent();
 }
 
-async function askOne<T>(
-  { agents, signal }: Caller,
+/** Puts the same question to the agents that should have answered it, and does not wait for them. */
+function lookBack<T>(caller: Caller, answered: string, request: Call<T>): void {
+  const { preference } = caller.agents;
+  preference.noteAnswer(answered);
+  // Without the call's signal, which a program may abort as soon as it has its answer.
+  const trying = { ...caller, signal: undefined };
+  void preference.tryBetter(answered, async (url) => "value" in (await askOne(trying, url, request, TRIAL_WITHIN_MS)));
+}
+
+export async function askOne<T>(
+  { agents, timeoutMs, signal }: Caller,
   url: string,
   request: Call<T>,
-  withinMs: number,
+  leftMs = Infinity,
 ): Promise<{ readonly value: T } | Failure> {
+  const withinMs = Math.min(timeoutMs, leftMs, TIMER_MAX_MS);
   // Not `AbortSignal.timeout`: inside `AbortSignal.any`, a garbage collection removes it.
   const late = new AbortController();
   const timer = setTimeout(() => late.abort(new Error(`timeout after ${withinMs} ms`)), withinMs);

@@ -2,9 +2,10 @@
  * A client for programs that use Patina, in Node and in browsers, without dependencies:
  *
  *   const patina = connect(["https://worker-1:8080", "https://worker-2:8080"], { token, ca });
- *   const { endpoints } = await patina.endpoints("hello", { nearest: 3 });
- *   for await (const placement of patina.watch("hello")) configure(placement.endpoints);
+ *   const hello = await followApp(patina, "hello");
+ *   const machine = hello.pick(); // For each request.
  */
+export { followApp, type FollowedApp } from "./followed-app.js";
 export {
   type CallOptions,
   type Client,
@@ -16,4 +17,6 @@ export {
 } from "./patina.js";
 export { PatinaError } from "./patina-error.js";
 export type { Endpoint, EndpointList, Placement, PlacedRegion } from "./placement.js";
-export type { EndpointsOptions, ResolveOptions } from "./resolving.js";
+export type { EndpointsOptions, ResolveOptions, WatchOptions } from "./resolving.js";
+export { sql, transact, type Transaction } from "./transactions.js";
+export type { Statement } from "./values.js";

@@ -4,7 +4,14 @@ import { call } from "./calls.js";
 import { PatinaError } from "./patina-error.js";
 import type { EndpointList, Placement } from "./placement.js";
 import { getRow, live, query, type Reader } from "./reading.js";
-import { endpoints, type EndpointsOptions, resolve, type ResolveOptions, watch } from "./resolving.js";
+import {
+  endpoints,
+  type EndpointsOptions,
+  resolve,
+  type ResolveOptions,
+  watch,
+  type WatchOptions,
+} from "./resolving.js";
 import { endable } from "./streams.js";
 import { fetchTrusting } from "./trusting-fetch.js";
 import { statementOf } from "./values.js";
@@ -31,12 +38,8 @@ export interface ConnectOptions extends CallOptions {
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }
 
-interface Cancel {
-  readonly signal?: AbortSignal;
-}
-
 /** The tables of a region, by name, with the types of their rows. */
-type Schema = Readonly<Record<string, object>>;
+export type Schema = Readonly<Record<string, object>>;
 
 export interface Table<Row> {
   /** Undefined if there is no such object. `tag` is for `ifMatch`. */
@@ -49,8 +52,8 @@ export interface Table<Row> {
 export interface Patina<Tables extends Schema> {
   /** Throws a retryable `app-unknown` if no region could say where the app is. */
   resolve(app: string, options?: ResolveOptions): Promise<Placement>;
-  /** Yields the whole present placement, now and after every change. Leave the loop to end it. */
-  watch(app: string, options?: Cancel): AsyncGenerator<Placement, void, void>;
+  /** Yields the whole present placement, now and after every change. Leave the loop to end it. `followApp` picks from its machines. */
+  watch(app: string, options?: WatchOptions): AsyncGenerator<Placement, void, void>;
   /** Runs a SELECT: patina.query`SELECT * FROM machines WHERE app = ${app}`. */
   query<Row = Record<string, unknown>>(sql: TemplateStringsArray, ...values: readonly unknown[]): Promise<Row[]>;
   /** Yields all rows of a SELECT in its order, now and after every change. Each result is that of one commit. */
@@ -63,7 +66,7 @@ export interface Patina<Tables extends Schema> {
   table<Name extends keyof Tables & string>(name: Name): Table<Tables[Name]>;
 }
 
-/** What `connect` returns. `Patina` gains no methods, since programs implement it for their tests. */
+/** What `connect` returns. Neither this nor `Patina` gains methods, since programs implement them for their tests. */
 export interface Client<Tables extends Schema> extends Patina<Tables> {
   /** Where to connect, in all regions, from the agent's memory. Throws `app-unknown` like `resolve`. */
   endpoints(app: string, options?: EndpointsOptions): Promise<EndpointList>;
@@ -72,9 +75,9 @@ export interface Client<Tables extends Schema> extends Patina<Tables> {
 type AnyTables = Record<string, Record<string, unknown>>;
 
 const TIMEOUT_MS = 10_000;
-const MADE = new WeakMap<object, { readonly agents: Agents; readonly options: CallOptions }>();
+const MADE = new WeakMap<object, { readonly reader: Reader; readonly options: CallOptions }>();
 
-/** `urls`: agents of one region for its rows, or global ones. When one does not answer, the next one is asked. */
+/** `urls`: agents of one region for its rows, or global ones. When one does not answer, the next one is asked. Name the nearest first. */
 export function connect<Tables extends Schema = AnyTables>(
   urls: string | readonly string[],
   options?: ConnectOptions,
@@ -112,7 +115,12 @@ export function withOptions<Tables extends Schema>(patina: Client<Tables>, optio
 export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables>;
 export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables> {
   const made = MADE.get(patina);
-  return made === undefined ? patina : clientOf(made.agents, { ...made.options, ...options });
+  return made === undefined ? patina : clientOf(made.reader.agents, { ...made.options, ...options });
+}
+
+/** For the functions that take a client. Undefined for a stand-in. */
+export function readerOf(patina: object): Reader | undefined {
+  return MADE.get(patina)?.reader;
 }
 
 function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Client<Tables> {
@@ -126,7 +134,7 @@ function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): 
   const patina: Client<Tables> = {
     resolve: async (app, wanted = {}) => resolve(until(wanted.signal), app, wanted),
     endpoints: async (app, wanted = {}) => endpoints(until(wanted.signal), app, wanted),
-    watch: (app, cancel = {}) => endable(until(cancel.signal), (follower) => watch(follower, app)),
+    watch: (app, wanted = {}) => endable(until(wanted.signal), (follower) => watch(follower, app, wanted)),
     query: async (sql, ...values) => query(reader, statementOf(sql, values)),
     live: (sql, ...values) =>
       endable(reader, (follower) => live({ ...follower, acceptBehind }, statementOf(sql, values))),
@@ -135,7 +143,7 @@ function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): 
     },
     table: (name) => tableOf(reader, `/v1/tables/${encodeURIComponent(name)}/rows`),
   };
-  MADE.set(patina, { agents, options });
+  MADE.set(patina, { reader, options });
   return patina;
 }
 

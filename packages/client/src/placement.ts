@@ -5,7 +5,44 @@ export interface Endpoint {
   readonly host: string;
   readonly port?: number;
   readonly worker?: string;
+  /** `critical`: the machine's worker, registrar or region is silent. */
   readonly health: "passing" | "critical";
+  readonly tags?: readonly string[];
+  /** It counts within the machine's region. Left out if it is 1. */
+  readonly weight?: number;
+  /** Its part of the traffic, from 0 to 1. Left out while the usable machines of the first region get equal parts. */
+  readonly share?: number;
+}
+
+type Row = Readonly<Record<string, unknown>>;
+
+/** Why machines of a region get no traffic. */
+interface Out {
+  /** The whole region is drained. */
+  readonly drained?: true;
+  readonly workers?: Readonly<Record<string, "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed">>;
+  /** Silent registrars, as the beginnings of their rows' ids. */
+  readonly registrars?: readonly string[];
+  /** By worker, the ids of machines that came from a former host of that name. */
+  readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
+  /** Silent workers that have been gone for over an hour. */
+  readonly departed?: readonly string[];
+  /** By id, the failed check of a stopped machine. */
+  readonly checks?: Readonly<Record<string, string>>;
+}
+
+/** A machine's move between regions. */
+interface MoveNote {
+  readonly number: number;
+  readonly state: "leaving" | "gone" | "here";
+  /** The destination, or for `here` the source. */
+  readonly region: string;
+  readonly row?: Row;
+  readonly life?: number;
+  readonly origin?: string;
+  readonly open?: true;
+  readonly copied?: number;
+  readonly late?: true;
 }
 
 export interface PlacedRegion {
@@ -14,9 +51,22 @@ export interface PlacedRegion {
   readonly grade: "live" | "fresh" | "stale" | "expired";
   readonly ageMs: number;
   readonly source: "region" | "kept" | "index";
-  readonly instances: readonly Readonly<Record<string, unknown>>[];
+  readonly instances: readonly Row[];
+  /** The number of further machines, in an app that is too large. */
+  readonly leftOut?: number;
+  /** The rows lack long values or some columns, since the app is too large. */
+  readonly shortened?: true;
+  /** By column, the workers in it that are down or drained. `endpoints` takes this and the next two into account. */
+  readonly hosts?: Readonly<Record<string, Readonly<Record<string, "dead" | "left">>>>;
+  readonly out?: Out;
+  /** By the machine's id. */
+  readonly moves?: Readonly<Record<string, MoveNote>>;
+  /** Workers whose writes arrive late. `maxAge` leaves their machines out of `endpoints()`. */
+  readonly lateWorkers?: readonly string[];
   /** Only for a region that has fallen silent. It ranks behind the others. */
   readonly contact?: "lost" | "returning";
+  /** Regions that rank before this one, although it is nearer. */
+  readonly nearerThan?: readonly string[];
   readonly note?: string;
 }
 
@@ -32,6 +82,8 @@ export interface Placement {
   readonly complete?: boolean;
   /** The regions that did not answer. Not in a watch. */
   readonly missing?: EndpointList["missing"];
+  /** Only for a request that waits for a write: whether a region with that write has answered. */
+  readonly hasWaited?: boolean;
 }
 
 export interface EndpointList {
@@ -39,7 +91,7 @@ export interface EndpointList {
   /** `absent` is certain. */
   readonly result: "found" | "absent";
   /** The nearest region first. Machines of a lost region come last, as `critical`. */
-  readonly endpoints: readonly (Endpoint & { readonly tags?: readonly string[] })[];
+  readonly endpoints: readonly Endpoint[];
   /** False if a region did not answer, and may have more. */
   readonly complete: boolean;
   /** The list has every change that is older than this. */
@@ -48,14 +100,17 @@ export interface EndpointList {
   readonly missing?: readonly { readonly region: string; readonly reason: string }[];
 }
 
+/** The app's list after a change. Agents of 0.3.0 and before leave `complete` out. */
+type Listed = Pick<Placement, "endpoints" | "complete"> & { readonly token: string };
+
 /** An event of a watch. */
 export type WatchEvent =
   | {
       readonly snapshot: Omit<Placement, "result" | "missing"> & { readonly missing?: unknown };
       readonly token: string;
     }
-  | { readonly region: PlacedRegion; readonly endpoints?: readonly Endpoint[]; readonly token: string }
-  | { readonly gone: string; readonly endpoints?: readonly Endpoint[]; readonly token: string }
+  | ({ readonly region: PlacedRegion } & Listed)
+  | ({ readonly gone: string } & Listed)
   | { readonly lagged: number }
   | { readonly reset: string };
 
@@ -66,13 +121,29 @@ export function placementAfter(before: Placement | undefined, event: WatchEvent)
     return withResult(state);
   }
   if (before === undefined || "lagged" in event || "reset" in event) return undefined; // A snapshot follows.
-  const { endpoints: _, ...rest } = before;
   const name = "gone" in event ? event.gone : event.region.region;
   const at = before.regions.findIndex(({ region }) => region === name);
   const regions = before.regions.filter(({ region }) => region !== name);
   if (!("gone" in event)) regions.splice(at === -1 ? regions.length : at, 0, event.region);
   regions.sort((a, b) => Number(a.contact === "lost") - Number(b.contact === "lost"));
-  return withResult({ ...rest, regions, ...(event.endpoints === undefined ? {} : { endpoints: event.endpoints }) });
+  const { endpoints, complete } = event;
+  return withResult({
+    app: before.app,
+    regions,
+    ...(endpoints !== undefined && { endpoints }),
+    ...(complete !== undefined && { complete }),
+  });
+}
+
+/** What today's agents would have sent, made of an earlier agent's placement and its answer at `/endpoints`. */
+export function withList({ app, regions }: Placement, list: EndpointList | undefined): Placement {
+  if (list === undefined) return withResult({ app, regions, complete: false });
+  const lost = new Set(regions.filter(({ contact }) => contact === "lost").map(({ region }) => region));
+  const reachable = list.endpoints.filter(({ region, health }) => health === "passing" || !lost.has(region));
+  const endpoints = reachable.length > 0 ? reachable : list.endpoints;
+  const order = [...new Set([...endpoints, ...regions].map(({ region }) => region))];
+  const ordered = regions.toSorted((a, b) => order.indexOf(a.region) - order.indexOf(b.region));
+  return withResult({ app, regions: ordered, endpoints, complete: list.complete });
 }
 
 function withResult(state: Omit<Placement, "result">): Placement {

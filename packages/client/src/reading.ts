@@ -65,7 +65,7 @@ export async function* live<Row>(reader: Reader, statement: Statement): AsyncGen
     if (isForgotten) opened.id = undefined;
     return isForgotten;
   };
-  for await (const events of follow<LiveEvent>(reader, { next, onOpen, isMended })) {
+  for await (const events of follow(reader, { next, onOpen, isMended, read: (all) => all as LiveEvent[] })) {
     // Agents of earlier releases send no marks.
     const last = opened.isMarked === true ? events.findLastIndex((event) => "mark" in event) : events.length - 1;
     for (const [at, event] of events.entries()) {

@@ -4,41 +4,53 @@ import type { Caller } from "./calls.js";
 import { errorIn, isSetUpWrongly, noAgent, unanswered } from "./failure.js";
 import { linesOf } from "./lines.js";
 import { PatinaError } from "./patina-error.js";
+import { TRIAL_EVERY_MS, TRIAL_WITHIN_MS } from "./preference.js";
 
 export interface Follower extends Caller {
   /** Undefined to warn once for each outage. */
   readonly onRetry: ((error: PatinaError) => void) | undefined;
 }
 
-export interface Stream {
+export interface Stream<T> {
   /** The next request, which may continue after the last line. */
   readonly next: () => Ask;
   readonly onOpen?: (headers: Headers) => void;
+  /** Turns the events that arrive together into what the stream yields. An error counts as one of the agent at `url`. */
+  readonly read: (events: readonly unknown[], url: string) => T[] | Promise<T[]>;
   /** True if the next request will not meet this error again. */
   readonly isMended?: (error: PatinaError) => boolean;
+  /** Only for an app's list, which returns to the agent that was named first: what to ask there, and the first event that shows it is back. */
+  readonly trial?: { readonly ask: Ask; readonly isPassed: (event: unknown) => boolean };
 }
 
 const RETRY_MIN_MS = 100;
-const RETRY_MAX_MS = 5000;
+export const RETRY_MAX_MS = 5000;
 /** Agents send a sign of life every 15 s. A stream that is silent for longer than this, or than its agent says, is opened again. */
 const SILENT_MAX_MS = 35_000;
 const OPEN_MAX_MS = 60_000;
+/** How often an open stream looks whether a trial is due, or another call's trial has passed. */
+const LOOK_BACK_EVERY_MS = TRIAL_EVERY_MS / 4;
 
-/** Yields the lines that arrive together. Throws errors that another try cannot mend, and reports all others. */
-export async function* follow<T>(follower: Follower, stream: Stream): AsyncGenerator<T[], void, void> {
+/** Yields what arrives together. Throws errors that another try cannot mend, and reports all others. */
+export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGenerator<T[], void, void> {
   const { agents, timeoutMs, signal, onRetry } = follower;
   /** Undefined once the stream has been open: a wrong certificate may then be a passing fault. */
   let unusable: Set<string> | undefined = new Set();
   for (let failures = 0; ; failures++) {
-    const [url] = agents.urls;
+    const [url] = stream.trial === undefined ? agents.urls : agents.preference.urls;
     if (url === undefined) throw noAgent();
     let error = new PatinaError("agent-unreachable", `${url} has ended the stream`);
+    const leaving = new AbortController();
+    const staying = { ...follower, signal: anyOf(signal, leaving.signal) };
+    const looking = stream.trial && lookBack(staying, url, stream.trial, leaving);
     try {
       // Each failure doubles the time, so that a live query with a slow first run still opens.
-      for await (const lines of open(follower, url, stream, Math.min(OPEN_MAX_MS, timeoutMs * 2 ** failures))) {
+      for await (const lines of open(staying, url, stream, Math.min(OPEN_MAX_MS, timeoutMs * 2 ** failures))) {
+        const events = lines.map((line): unknown => JSON.parse(line));
+        const read = await stream.read(events, url);
         [failures, unusable] = [0, undefined];
-        const events = lines.map((line) => JSON.parse(line) as T);
-        yield events; // The consumer throws if an error among them will last.
+        if (stream.trial !== undefined && read.length > 0) agents.preference.noteAnswer(url);
+        yield read; // The consumer throws if an error among the events will last.
         const told = errorLineOf(events.at(-1));
         if (told === undefined) continue;
         error = told;
@@ -46,16 +58,42 @@ export async function* follow<T>(follower: Follower, stream: Stream): AsyncGener
       }
     } catch (thrown) {
       signal?.throwIfAborted();
+      if (leaving.signal.aborted) continue; // This agent works, and a better one is back.
       error = thrown instanceof PatinaError ? thrown : unanswered(url, thrown).error;
       if (stream.isMended?.(error) === true) continue; // This agent works, and the next request is another one.
       if (!error.retryable) throw error;
       if (isSetUpWrongly(thrown) && unusable?.add(url).size === agents.urls.length) throw error;
+    } finally {
+      clearInterval(looking);
+      leaving.abort();
     }
     if (onRetry !== undefined) onRetry(error);
-    else if (failures === agents.urls.length) warn(`a stream keeps trying: ${error.message}`);
+    else if (failures === agents.urls.length) warn(error);
     agents.demote(url);
     await pause(Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** failures) * (0.5 + Math.random() / 2), signal);
   }
+}
+
+/** Aborts `leaving` once an agent that was named before `url` answers again. */
+function lookBack(
+  follower: Follower,
+  url: string,
+  { ask, isPassed }: NonNullable<Stream<unknown>["trial"]>,
+  leaving: AbortController,
+): ReturnType<typeof setInterval> {
+  const { preference } = follower.agents;
+  const answers = async (better: string): Promise<boolean> => {
+    for await (const [first] of open(follower, better, { next: () => ask }, TRIAL_WITHIN_MS))
+      if (first !== undefined) return isPassed(JSON.parse(first));
+    return false;
+  };
+  const timer = setInterval(() => {
+    if (preference.hasBetter(url)) leaving.abort();
+    else void preference.tryBetter(url, answers);
+  }, LOOK_BACK_EVERY_MS);
+  // A program may drop a generator without ending it. In a browser, a timer is a number.
+  (timer as { unref?: () => void }).unref?.();
+  return timer;
 }
 
 /** An agent says in its last line why it ends a stream. The status makes the error retryable, since the stream is opened again. */
@@ -69,9 +107,9 @@ function errorLineOf(event: unknown): PatinaError | undefined {
 }
 
 /** Node's own warning, which a program can listen to or silence. Browsers report failed requests themselves. */
-function warn(text: string): void {
+export function warn({ message }: PatinaError): void {
   (globalThis as { process?: { emitWarning?: (text: string, type: string) => void } }).process?.emitWarning?.(
-    text,
+    `a stream keeps trying: ${message}`,
     "PatinaWarning",
   );
 }
@@ -100,7 +138,7 @@ export function endable<T>(
 async function* open(
   { agents, signal }: Follower,
   url: string,
-  { next, onOpen }: Stream,
+  { next, onOpen }: Pick<Stream<unknown>, "next" | "onOpen">,
   withinMs: number,
 ): AsyncGenerator<string[], void, void> {
   const over = new AbortController();
@@ -125,7 +163,7 @@ async function* open(
   }
 }
 
-async function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
+export async function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
   signal?.throwIfAborted();
   await new Promise<void>((resolve) => {
     const end = (): void => {

@@ -4,14 +4,42 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { authorizedFetch } from "@patina/api/client";
 import { must } from "@patina/base";
-import { connect, type ConnectOptions, type Patina, PatinaError, type Placement, withOptions } from "@patina/client";
-import { CHECKOUT, type Fleet, outputOf, runCommand, startProgram, succeeds, until } from "@patina/testkit";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import {
+  connect,
+  type ConnectOptions,
+  type Patina,
+  PatinaError,
+  type Placement,
+  sql,
+  transact,
+  type Transaction,
+  type EndpointList,
+  withOptions,
+} from "@patina/client";
+import type { Answer, API } from "@patina/contract";
+import {
+  CHECKOUT,
+  type Fleet,
+  manualBlocks,
+  outputOf,
+  runCommand,
+  startProgram,
+  succeeds,
+  until,
+} from "@patina/testkit";
+import { afterAll, beforeAll, expect, expectTypeOf, onTestFinished, test } from "vitest";
+import { EXAMPLES } from "../testing/examples.js";
 import { startQuietFleet } from "../testing/fleets.js";
-import { compileWithClient } from "../testing/installed-client.js";
+import { checkWithClient, compileWithClient } from "../testing/installed-client.js";
 
 interface Tables extends Readonly<Record<string, object>> {
-  readonly machines: { readonly id: string; readonly app: string; readonly state: string; readonly worker: string };
+  readonly machines: {
+    readonly id: string;
+    readonly app: string;
+    readonly state: string;
+    readonly worker: string;
+    readonly address: string;
+  };
 }
 
 let fleet: Fleet;
@@ -127,6 +155,34 @@ test("objects are written on condition, and errors have codes", async () => {
   expect(await connectTo("iad-1").query`SELECT ${1} AS one, ${"'; DROP"} AS two`).toEqual([{ one: 1, two: "'; DROP" }]);
 });
 
+test("a transaction runs all of its statements or none, and tells how many rows each has changed", async () => {
+  const patina = connectTo("iad-1");
+  const add = (id: string) => sql`INSERT INTO machines (id, app, worker) VALUES (${id}, 'together', 'iad-1')`;
+  const stop = (ids: string[]) => sql`UPDATE machines SET state = 'stopped' WHERE id IN (${ids})`;
+  const { results, version } = await transact(patina, [add("t-1"), add("t-2"), stop(["t-1", "t-2"]), stop(["t-9"])]);
+  expect([results.map((it) => it.rows_affected), version]).toEqual([[1, 1, 2, 0], expect.any(Number)]);
+  expect(await transact(patina, [stop(["t-9"])])).toMatchObject({ version: null });
+  await expect(transact(patina, [add("t-3"), add("t-1")])).rejects.toMatchObject({ retryable: false });
+  expect(await patina.query`SELECT count(*) AS n FROM machines WHERE app = 'together'`).toEqual([{ n: 2 }]);
+  await expect(transact(patina, [])).rejects.toMatchObject({ code: "bad-request" });
+  await expect(transact({ ...patina }, [add("t-4")])).rejects.toMatchObject({ code: "bad-request" });
+});
+
+/** Every field at every depth, whether or not it may be left out. The client throws for `unknown`. */
+type Fields<T> = T extends object ? { readonly [K in keyof T]-?: Fields<T[K]> } : Exclude<T, "unknown" | undefined>;
+
+// `npm run check` compares them.
+test("the client's types have exactly the fields of the agents' answers", () => {
+  expectTypeOf<Fields<Placement>>().toEqualTypeOf<Fields<Answer<typeof API.getPlacement>>>();
+  expectTypeOf<Fields<EndpointList>>().toEqualTypeOf<Fields<Answer<typeof API.getEndpoints>>>();
+  expectTypeOf<Fields<Transaction>>().toEqualTypeOf<Fields<Answer<typeof API.transact>>>();
+});
+
+test("the examples agree with the published types", async () => {
+  const sources = ["proxy.mjs", "scheduler.mjs"].map((name) => join(EXAMPLES, name));
+  expect(await checkWithClient(sources, join(fleet.dir, "examples"))).toBe("");
+});
+
 test("values keep their meaning", async () => {
   const [bytes, big] = [Buffer.of(0, 255), 2n ** 63n - 1n];
   const rows = await connectTo("iad-1")
@@ -153,23 +209,26 @@ test("a live query never yields a part of a transaction", async () => {
   expect(sizes).toEqual([600, 600, 600, 600]);
 });
 
-test("the guide's example runs as printed", async () => {
-  const page = readFileSync(join(CHECKOUT, "ops/guide/use/client.md"), "utf8");
-  const given = `const { token, ca } = process.env, id = "from-the-guide";
-    const show = (rows) => rows.some((row) => row.id === id), configure = (endpoints) => endpoints?.some((it) => it.id === id);`;
-  const example = must(/```ts\n([^]*?)```/.exec(page)?.[1], "an example")
-    .replace('"patina"', JSON.stringify(pathToFileURL(join(CHECKOUT, "packages/client/bundle/index.js"))))
+test("the guide's examples run as printed", async () => {
+  const given = `const { token, ca } = process.env, id = "from-the-guide", old = "m-0";
+    const show = (rows) => rows.some((row) => row.id === id), send = async (machine) => console.log(machine.host);`;
+  const example = manualBlocks("use/client", "ts")
+    .join("")
+    .replaceAll('"patina"', JSON.stringify(pathToFileURL(join(CHECKOUT, "packages/client/bundle/index.js"))))
     .replaceAll(/https:\/\/worker-(\d)\.iad\.internal:8080/g, (_, n: string) => fleet.host(`iad-${n}`).api);
+  await connectTo("iad-1").table("machines").put({ id: "m-1", app: "hello", state: "started", address: "10.0.0.1:80" });
   const file = join(fleet.dir, "example.mjs");
   writeFileSync(file, `${given}\n${example}\nconsole.log("done");`);
   const { token, ca } = optionsFor("iad");
-  expect(await outputOf(runCommand(process.execPath, [file], { ...fleet.env, token, ca: String(ca) }))).toBe("done\n");
+  expect(await outputOf(runCommand(process.execPath, [file], { ...fleet.env, token, ca: String(ca) }))).toBe(
+    "10.0.0.1\ndone\n",
+  );
 });
 
-test("a program for the client of b5eda3d compiles and runs unchanged", async () => {
-  const dir = join(fleet.dir, "released");
-  const program = await compileWithClient(join(import.meta.dirname, "released/b5eda3d.ts.txt"), dir);
-  // That client has no option `ca`, so its programs trust a fleet through Node.
+test.each(["b5eda3d", "83e042a2"])("a program for the client of %s compiles and runs unchanged", async (release) => {
+  const dir = join(fleet.dir, release);
+  const program = await compileWithClient(join(import.meta.dirname, `released/${release}.ts.txt`), dir);
+  // The first client has no option `ca`, so its programs trust a fleet through Node.
   const authorities = join(dir, "authorities.crt");
   writeFileSync(authorities, ["iad", "global"].map((cluster) => String(optionsFor(cluster).ca)).join("\n"));
   const given = {
@@ -185,10 +244,10 @@ test("a program for the client of b5eda3d compiles and runs unchanged", async ()
 });
 
 test("a live query that its agent ends reports the agent's own reason, and goes on", async () => {
-  const { sql } = await fleet.client("iad-1").request<{ sql: string }>("/v1/schema");
+  const { sql: schema } = await fleet.client("iad-1").request<{ sql: string }>("/v1/schema");
   const applyWith = async (columns: string): Promise<void> => {
     const file = join(fleet.dir, "notes.sql");
-    writeFileSync(file, `${sql}\nCREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY${columns});`);
+    writeFileSync(file, `${schema}\nCREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY${columns});`);
     await outputOf(fleet.patina("schema", "apply", file, "--region", "iad"));
     await fleet.untilEqual("iad");
   };

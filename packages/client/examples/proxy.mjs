@@ -1,0 +1,52 @@
+/**
+ * An HTTP proxy for one app: node proxy.mjs APP PORT
+ * PATINA_ADDR has the URLs of agents, the nearest first, with commas. A secured fleet also needs PATINA_TOKEN, and its ca.crt as PATINA_CA.
+ */
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer, request } from "node:http";
+import { createConnection } from "node:net";
+import { pipeline } from "node:stream/promises";
+import { connect, followApp } from "../bundle/index.js"; // In your own program: from "patina".
+
+const TRIES_MAX = 3;
+const CONNECT_WITHIN_MS = 1000;
+const SILENT_MAX_MS = 30_000;
+
+const [name = "hello", port = "8004"] = process.argv.slice(2);
+const { PATINA_ADDR = "http://127.0.0.1:7107", PATINA_TOKEN: token, PATINA_CA } = process.env;
+const patina = connect(PATINA_ADDR.split(","), { token, ca: PATINA_CA && readFileSync(PATINA_CA) });
+const app = await followApp(patina, name);
+
+/** Only connections are tried again, so no request runs twice. */
+async function dial() {
+  const tried = [];
+  for (let machine = app.pick(); machine && tried.length < TRIES_MAX; machine = app.pick(tried)) {
+    const socket = createConnection(machine.port ?? 80, machine.host);
+    try {
+      await once(socket, "connect", { signal: AbortSignal.timeout(CONNECT_WITHIN_MS) });
+      return socket.setTimeout(SILENT_MAX_MS, () => socket.destroy());
+    } catch {
+      socket.destroy();
+      tried.push(machine);
+    }
+  }
+  throw new Error(`no machine of ${name} accepts a connection; ${tried.length} were tried`);
+}
+
+/** @param {import("node:http").IncomingMessage} asked @param {import("node:http").ServerResponse} response */
+async function forward(asked, response) {
+  const socket = await dial();
+  response.once("close", () => socket.destroy());
+  const { method, url: path, headers } = asked;
+  const onward = request({ method, path, headers, createConnection: () => socket });
+  const [[answer]] = await Promise.all([once(onward, "response"), pipeline(asked, onward)]);
+  await pipeline(answer, response.writeHead(answer.statusCode, answer.headers));
+}
+
+createServer((asked, response) => {
+  forward(asked, response).catch((/** @type {unknown} */ error) => {
+    if (response.headersSent) response.destroy();
+    else response.writeHead(502).end(`${String(error)}\n`);
+  });
+}).listen(Number(port), "127.0.0.1", () => console.log(`${name} is at http://127.0.0.1:${port}/`));

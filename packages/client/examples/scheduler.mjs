@@ -1,0 +1,54 @@
+/**
+ * Runs machines of an app on one worker, and replaces each one whose row is set to `stopped`: node scheduler.mjs APP COUNT WORKER HOST
+ * PATINA_ADDR is the URL of that worker's agent. A secured fleet also needs PATINA_TOKEN, and its ca.crt as PATINA_CA.
+ */
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { connect, sql, transact } from "../bundle/index.js"; // In your own program: from "patina".
+
+/** Proxies need a moment to hear that a machine has gone. */
+const SERVES_ON_MS = 10_000;
+
+const [app = "hello", count = "3", worker = "iad-1", host = "127.0.0.1"] = process.argv.slice(2);
+const { PATINA_ADDR = "http://127.0.0.1:7107", PATINA_TOKEN: token, PATINA_CA } = process.env;
+const patina = connect(PATINA_ADDR, { token, ca: PATINA_CA && readFileSync(PATINA_CA) });
+/** @type {Map<unknown, import("node:http").Server>} */
+const running = new Map();
+
+/** A real scheduler starts a container here. This machine answers with its id. */
+async function start() {
+  const id = `${app}-${randomUUID()}`;
+  const server = createServer((_, response) => response.end(`${id}\n`));
+  await once(server.listen(0, host), "listening");
+  running.set(id, server);
+  const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
+  return { id, address: `${host}:${port}` };
+}
+
+// In one transaction, so that no proxy sees an empty list. After an error the program ends, and its next start repairs the rows.
+const machines = await Promise.all(Array.from({ length: Number(count) }, start));
+const { results } = await transact(patina, [
+  sql`DELETE FROM machines WHERE app = ${app} AND worker = ${worker}`,
+  ...machines.map(
+    ({ id, address }) => sql`INSERT INTO machines (id, app, worker, state, address)
+      VALUES (${id}, ${app}, ${worker}, 'started', ${address})`,
+  ),
+]);
+console.log(`started ${count} machines, in place of ${results[0].rows_affected}`);
+
+for await (const rows of patina.live`SELECT id FROM machines WHERE app = ${app} AND worker = ${worker} AND state = 'stopped'`) {
+  for (const { id: old } of rows) {
+    const { id, address } = await start();
+    const swap = await transact(patina, [
+      sql`INSERT INTO machines (id, app, worker, state, address)
+        SELECT ${id}, app, worker, 'started', ${address} FROM machines WHERE id = ${old} AND state = 'stopped'`,
+      sql`DELETE FROM machines WHERE id = ${old} AND state = 'stopped'`,
+    ]);
+    // The row may have been started again, or replaced, since the live query saw it.
+    const spare = swap.results[0].rows_affected === 1 ? old : id;
+    if (spare === old) console.log(`replaced ${String(old)} by ${id}`);
+    setTimeout(() => running.get(spare)?.close(() => running.delete(spare)), SERVES_ON_MS);
+  }
+}

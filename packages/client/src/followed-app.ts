@@ -1,0 +1,65 @@
+/** An app's list, kept current by a watch, for programs that send requests to its machines. */
+import { anyOf } from "./agents.js";
+import { type Patina, readerOf, type Schema } from "./patina.js";
+import { PatinaError } from "./patina-error.js";
+import { Picker } from "./picking.js";
+import type { Endpoint } from "./placement.js";
+import type { WatchOptions } from "./resolving.js";
+import { pause, RETRY_MAX_MS, warn } from "./streams.js";
+
+export interface FollowedApp {
+  /** The last list that an agent has given. It stays while no agent answers, or none can tell where the app runs. */
+  readonly endpoints: readonly Endpoint[];
+  /**
+   * The machine for the next request, by the shares. For a retry, pass those that have failed: it gives another one with a share, and
+   * then those of the next regions. Undefined if none is left.
+   */
+  pick(tried?: readonly Endpoint[]): Endpoint | undefined;
+  /** Ends the watch. The last list stays. */
+  close(): void;
+}
+
+/** Waits for the app's first list, which is empty if it runs nowhere. Until then it throws what `watch` throws. */
+export async function followApp<Tables extends Schema>(
+  patina: Patina<Tables>,
+  app: string,
+  options: WatchOptions = {},
+): Promise<FollowedApp> {
+  const [picker, closing, reader] = [new Picker(), new AbortController(), readerOf(patina)];
+  const signal = anyOf(reader?.signal, options.signal, closing.signal);
+  let hasList = false;
+  let onList = (): void => undefined;
+  const firstList = new Promise<void>((resolve) => (onList = resolve));
+  const keepCurrent = async (): Promise<void> => {
+    for (let isReported = false; ; isReported = true) {
+      try {
+        for await (const { endpoints } of patina.watch(app, { ...options, signal })) {
+          if (endpoints === undefined) continue;
+          picker.take(endpoints);
+          [hasList, isReported] = [true, false];
+          onList();
+        }
+        return; // Only the watch of a stand-in ends.
+      } catch (thrown) {
+        if (!hasList || signal.aborted || !(thrown instanceof PatinaError)) throw thrown;
+        // Nobody could catch it now, and a refused token may be extended.
+        if (reader?.onRetry !== undefined) reader.onRetry(thrown);
+        else if (!isReported) warn(thrown);
+      }
+      await pause(RETRY_MAX_MS, signal);
+    }
+  };
+  const running = keepCurrent();
+  await Promise.race([firstList, running]);
+  // A mistake in the program's `onRetry` must not freeze the list in silence.
+  void running.catch((thrown: unknown) => {
+    if (!signal.aborted) throw thrown;
+  });
+  return {
+    get endpoints() {
+      return picker.endpoints;
+    },
+    pick: (tried = []) => picker.pick(tried),
+    close: () => closing.abort(),
+  };
+}

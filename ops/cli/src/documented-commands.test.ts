@@ -8,9 +8,9 @@ const ROOT = new URL("../../../", import.meta.url);
 const PARTS = ["", "use/", "operate/", "integrate/", "contributing/"].map((part) => `ops/guide/${part}`);
 const FOLDERS = ["./", ...PARTS, "ops/runbooks/"];
 
-/** Returns the arguments after `npx patina` in a line, without quotes, a trailing comment or a redirection. */
+/** Returns the arguments after `npx patina` in a line, without quotes, a trailing comment, a pipe or a redirection. */
 function typed(line: string): string[] | undefined {
-  const command = /(?:\bnpx |^ *)patina (.*)$/.exec(line)?.[1]?.replace(/[ ](#|\| deliver|> \w+( |$)).*$/, "");
+  const command = /(?:\bnpx |^ *)patina (.*)$/.exec(line)?.[1]?.replace(/[ ](#|\| deliver|\|$|> \w+( |$)).*$/, "");
   return command === undefined ? undefined : wordsIn(command.replace("$GENERATION", "2"));
 }
 

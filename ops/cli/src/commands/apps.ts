@@ -58,8 +58,6 @@ export function addApps(program: Command): void {
     )
     .addOption(
       new Option("--watch", "print its endpoints now, and after every change").conflicts([
-        "near",
-        "regions",
         "maxAge",
         "wait",
         "live",
@@ -169,7 +167,7 @@ function resolvingWorkers(fleet: Fleet): FleetAgent[] {
 }
 
 /** Goes on at another router when one fails. Prints nothing while no region has told its machines. */
-async function watchApp(app: string, options: CommonOptions): Promise<void> {
+async function watchApp(app: string, { near, regions, ...options }: ResolveFlags): Promise<void> {
   urlOf(API.watchApp, { path: { app } }); // Refuses a name that no URL can have.
   const fleet = await fleetOf(options);
   const entrance = entranceOf(fleet);
@@ -179,8 +177,9 @@ async function watchApp(app: string, options: CommonOptions): Promise<void> {
     agents.map(({ api }) => api),
     { fetch: authorizedFetch },
   );
+  const wanted = { ...(near !== undefined && { near }), ...(regions !== undefined && { regions: regions.split(",") }) };
   try {
-    for await (const { endpoints } of routers.watch(app)) {
+    for await (const { endpoints } of routers.watch(app, wanted)) {
       if (!process.stdout.writable) return;
       if (endpoints === undefined) continue;
       if (options.output === "json") printJson(endpoints);

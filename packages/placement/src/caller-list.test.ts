@@ -78,9 +78,11 @@ test("a list without a late worker is incomplete, and unknown if nothing that pa
   expect(idsOf([region("iad", [{ worker: "late" }, { worker: "down" }])], { tooOld })).toBeUndefined();
 });
 
-test("an empty list needs the word of every selected region, but a tag that has ended does not", () => {
+test("an empty list needs the word of every selected region that has the app, but a tag that has ended does not", () => {
   const silent = { complete: false, missing: [{ region: "fra", reason: "silent" }] };
   const [stopped, replica] = [[region("iad", [{ state: "stopped" }])], [region("iad", [{ tags: "replica" }])]];
+  expect(listOf(stopped, {}, silent)).toMatchObject({ endpoints: [], complete: false });
+  for (const regions of [stopped, replica]) regions.push(region("fra", [], { source: "index" }));
   expect(idsOf(stopped, {}, silent)).toBeUndefined();
   expect(listOf(stopped, { regions: ["iad"] }, silent)).toMatchObject({ endpoints: [], isTold: true });
   expect(listOf(replica, { tags: ["primary"] }, silent)).toMatchObject({ endpoints: [], isTold: false });

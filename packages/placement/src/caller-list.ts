@@ -71,7 +71,7 @@ export interface CallerList extends Pick<Placement, "app" | "result" | "complete
   readonly regions: readonly ListedRegion[];
   /** One region gets all traffic, and the machines of each region weigh the same. The order then says everything. */
   readonly isPlain: boolean;
-  /** Every selected region that may have the app has told its machines, now or earlier. */
+  /** Every selected region that is known to have the app has told its machines, now or earlier. */
   readonly isTold: boolean;
 }
 
@@ -90,7 +90,7 @@ export function callerList(known: Known, question: Question, at: Viewpoint): Cal
   const regions = withShares(inOrder(known.placement, judged, question, at), question, at.rules);
   const isPlain = regions.filter(({ seats }) => seats > 0).length <= 1 && regions.every(weighsTheSame);
   const endpoints = nearest === undefined ? byRank(regions, isPlain, question) : nearestOf(regions, nearest);
-  const isTold = isToldIn(known, named);
+  const isTold = isToldIn(known, named, at);
   const lacks = lacksOf(known.placement, judged, endpoints, question, at);
   // A tag that selects nothing of a serving app is no guess: callers must leave a former primary, whatever a silent region has.
   const serves = [...judged].some(([region, all]) => (named?.includes(region) ?? true) && all.some(isListable));
@@ -211,13 +211,16 @@ function nearestOf(regions: readonly ListedRegion[], { seed, count }: NonNullabl
   return [...new Set([...drawn, ...used])].slice(0, count);
 }
 
-function isToldIn({ placement, isBlind }: Known, named: readonly string[] | undefined): boolean {
-  const hasTold = (name: string): boolean =>
-    placement.regions.some((it) => it.region === name && it.source !== "index");
+function isToldIn({ placement, isBlind }: Known, named: readonly string[] | undefined, at: Viewpoint): boolean {
+  const sourceOf = (name: string) => placement.regions.find(({ region }) => region === name)?.source;
+  const hasTold = (name: string): boolean => sourceOf(name) === "region" || sourceOf(name) === "kept";
   if (named?.every(hasTold) === true) return true;
+  // A region that is merely in doubt makes the list incomplete. If it made it unknown, proxies of the whole fleet would keep drained machines.
+  const mayHaveApp = (name: string): boolean => sourceOf(name) === "index" || (name === at.ownRegion && !hasTold(name));
   // A name in parentheses stands for regions that the agent cannot name.
-  const isSelected = (name: string): boolean => (named?.includes(name) ?? true) || name.startsWith("(");
-  return isBlind !== true && placement.missing.every(({ region }) => !isSelected(region) || hasTold(region));
+  const isGap = (name: string): boolean =>
+    name.startsWith("(") || ((named?.includes(name) ?? true) && mayHaveApp(name));
+  return isBlind !== true && !placement.missing.some(({ region }) => isGap(region));
 }
 
 /** What the list lacks because of the question. With any of these, only a passing machine makes it an answer. */

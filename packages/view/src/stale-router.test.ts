@@ -95,7 +95,7 @@ test("a region in doubt makes only lists without a passing machine incomplete, f
   await fleet.clock.run(6000);
   expect([await answer(), await answer("idle")]).toEqual([
     ["old", true],
-    [undefined, false],
+    ["", false],
   ]);
   fleet.set("running", "fra-1");
   await fleet.clock.run(3000);

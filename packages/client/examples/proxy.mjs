@@ -40,7 +40,8 @@ async function forward(asked, response) {
   response.once("close", () => socket.destroy());
   const { method, url: path, headers } = asked;
   const onward = request({ method, path, headers, createConnection: () => socket });
-  const [[answer]] = await Promise.all([once(onward, "response"), pipeline(asked, onward)]);
+  // A machine may answer and hang up before it has read the whole request.
+  const [answer] = await once(asked.pipe(onward.on("error", () => asked.resume())), "response");
   await pipeline(answer, response.writeHead(answer.statusCode, answer.headers));
 }
 

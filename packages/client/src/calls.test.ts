@@ -209,9 +209,12 @@ test("a watch does not return to a first agent that cannot tell where the app is
   const lineOf = (more: object): string => `${JSON.stringify({ snapshot: { regions: [], ...more }, token: "1" })}\n`;
   const a = await serve((_, response) => {
     if (a.requests === 1) response.destroy();
-    else response.write(lineOf(a.requests === 2 ? { missing: [], complete: false } : { app: "a", complete: true }));
+    else
+      response.write(
+        lineOf(a.requests === 2 ? { missing: [], complete: false } : { app: "a", endpoints: [], complete: true }),
+      );
   });
-  const b = await serve((_, response) => void response.write(lineOf({ app: "b", complete: true })));
+  const b = await serve((_, response) => void response.write(lineOf({ app: "b", endpoints: [], complete: true })));
   const retried: unknown[] = [];
   const seen: string[] = [];
   for await (const { app } of connect([a.url, b.url], { onRetry: (error) => retried.push(error) }).watch("web"))

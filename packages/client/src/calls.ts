@@ -21,8 +21,8 @@ export interface Answer {
 export interface Call<T> extends Ask {
   /** It may not run twice. */
   readonly isWrite?: true;
-  /** It asks for an app's list, and so returns to the agent that was named first. */
-  readonly isList?: true;
+  /** Only for an app's list, which returns to the agent that was named first: whether that agent's list may replace the present one. */
+  readonly isNoWorse?: (tried: T, present: T) => boolean;
   /** Statuses that are answers, besides those below 300. */
   readonly accept?: readonly number[];
   /** True for an answer with such a status that is no error, even if it has the code of one. */
@@ -41,14 +41,14 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   const { agents, deadlineMs, signal } = caller;
   const beganMs = performance.now();
   let failed: PatinaError | undefined;
-  for (const url of request.isList === true ? agents.preference.urls : agents.urls) {
+  for (const url of request.isNoWorse === undefined ? agents.urls : agents.preference.urls) {
     signal?.throwIfAborted();
     const leftMs = Math.floor(deadlineMs - (performance.now() - beganMs));
     if (!(leftMs > 1))
       throw failed ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
     const outcome = await askOne(caller, url, request, leftMs);
     if ("value" in outcome) {
-      if (request.isList === true) lookBack(caller, url, request);
+      if (request.isNoWorse !== undefined) lookBack(caller, url, request, outcome.value);
       return outcome.value;
     }
     const { error, mayHaveRun } = outcome;
@@ -64,12 +64,15 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
 }
 
 /** Puts the same question to the agents that should have answered it, and does not wait for them. */
-function lookBack<T>(caller: Caller, answered: string, request: Call<T>): void {
+function lookBack<T>(caller: Caller, answered: string, request: Call<T>, present: T): void {
   const { preference } = caller.agents;
   preference.noteAnswer(answered);
   // Without the call's signal, which a program may abort as soon as it has its answer.
   const trying = { ...caller, signal: undefined };
-  void preference.tryBetter(answered, async (url) => "value" in (await askOne(trying, url, request, TRIAL_WITHIN_MS)));
+  void preference.tryBetter(answered, async (url) => {
+    const outcome = await askOne(trying, url, request, TRIAL_WITHIN_MS);
+    return "value" in outcome && request.isNoWorse?.(outcome.value, present) === true;
+  });
 }
 
 export async function askOne<T>(

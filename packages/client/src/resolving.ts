@@ -2,8 +2,9 @@
 import type { Ask } from "./agents.js";
 import { type Answer, askOne, type Call, call, type Caller } from "./calls.js";
 import { errorOf, PatinaError } from "./patina-error.js";
+import { isNoWorse, type Listing } from "./gaps.js";
 import { type EndpointList, type Placement, placementAfter, type WatchEvent, withList } from "./placement.js";
-import { follow, type Follower } from "./streams.js";
+import { follow, type Follower, warn } from "./streams.js";
 import { segmentOf } from "./values.js";
 
 export interface ResolveOptions {
@@ -50,16 +51,20 @@ function pathOf(app: string, route: string, wanted: Wanted): string {
   return `/v1/apps/${segmentOf(app)}/${route}${query.toString() === "" ? "" : "?"}${query.toString()}`;
 }
 
-function listCall<T>(app: string, route: string, wanted: Wanted): Call<T> {
+function listCall<T extends Listing>(app: string, route: string, wanted: Wanted): Call<T> {
   const read = (answer: Answer): T => resultIn(answer, app) as T;
-  return { path: pathOf(app, route, wanted), isList: true, accept: [404, 503], read };
+  return { path: pathOf(app, route, wanted), isNoWorse, accept: [404, 503], read };
 }
 
 function resultIn({ status, text }: Answer, app: string): object {
   const found = text.startsWith("{") ? (JSON.parse(text) as { readonly result?: string }) : undefined;
   if (found?.result === "found" || found?.result === "absent") return found;
   if (found?.result === undefined) throw errorOf(status, text);
-  throw new PatinaError("app-unknown", `no region could say where ${app} is`, { status: 503, hint: "Try again." });
+  throw appUnknown(app);
+}
+
+function appUnknown(app: string): PatinaError {
+  return new PatinaError("app-unknown", `no region could say where ${app} is`, { status: 503, hint: "Try again." });
 }
 
 export async function* watch(
@@ -70,8 +75,12 @@ export async function* watch(
   const wanted = { everywhere: "true", ...selectionOf(options) };
   let token: string | undefined;
   let state: Placement | undefined;
+  let present: Listing = {};
+  /** The agents that have had no list since the last one. */
+  const unable = new Set<string>();
   const read = async (events: readonly unknown[], url: string): Promise<Placement[]> => {
     const states: Placement[] = [];
+    const before = state;
     let reached = token;
     for (const event of events as readonly WatchEvent[]) {
       if (Object.keys(event).length === 0) continue; // Keeps the connection open.
@@ -84,11 +93,22 @@ export async function* watch(
     const isOfEarlierAgent = last !== undefined && last.complete === undefined;
     token = undefined; // If the question below fails, these events must come again.
     const told = isOfEarlierAgent ? [await listedAt(follower, url, last, options)] : states;
-    token = reached;
+    const hasList = told.at(-1)?.endpoints !== undefined && state === last;
+    if (hasList) unable.clear();
+    else if (state !== before && state !== undefined && !unable.has(url)) {
+      // Another agent may know. The last one that is asked keeps the watch, and tells as soon as it can.
+      if (unable.add(url).size < follower.agents.urls.length) throw appUnknown(app);
+      (follower.onRetry ?? warn)(appUnknown(app));
+    }
+    [token, present] = [reached, told.at(-1) ?? present];
     return told;
   };
   const next = (): Ask => ({ path: pathOf(app, "watch", { ...wanted, from: token }) });
-  const trial = { ask: next(), isPassed: (event: unknown) => !isUnknown(event as WatchEvent) };
+  const isPassed = (event: unknown): boolean => {
+    const tried = placementAfter(undefined, event as WatchEvent);
+    return tried?.endpoints !== undefined && (unable.size > 0 || isNoWorse(tried, present));
+  };
+  const trial = { ask: next(), isPassed };
   for await (const states of follow(follower, { next, read, trial })) yield* states;
 }
 

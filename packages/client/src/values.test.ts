@@ -43,6 +43,11 @@ test("only a list that is all of IN (…) becomes several parameters", () => {
   ]);
 });
 
+test("a statement inside another one is refused", () => {
+  const inner = statementOf(["id = ", ""], [7]);
+  expect(() => statementOf(["DELETE FROM machines WHERE ", ""], [inner])).toThrow("cannot be a value");
+});
+
 test("a key is looked up as it was written, or refused", () => {
   expect(keyQueryOf({ a: "[x", b: true, c: 7n, d: new Date(0) })).toBe("a=%5Bx&b=1&c=7&d=1970-01-01T00%3A00%3A00.000Z");
   for (const id of [null, Buffer.of(1), [1]]) expect(() => keyQueryOf({ id })).toThrow("cannot look up id");

@@ -9,6 +9,9 @@ const DEPTH_MAX = 100;
 const GAP = String.raw`(?:\s|--[^\n]*\n|/\*(?:[^*]|\*(?!/))*\*/)*`;
 const [LIST_START, LIST_END] = [new RegExp(String.raw`\bIN${GAP}\(${GAP}$`, "i"), new RegExp(String.raw`^${GAP}\)`)];
 
+/** One of these inside another would pass for a list, and match no row. */
+const statements = new WeakSet<object>();
+
 /** Values become parameters, so that they cannot change the statement. A list in `IN (…)` becomes one parameter for each item. */
 export function statementOf(sql: readonly (string | undefined)[], values: readonly unknown[]): Statement {
   if (sql.includes(undefined)) {
@@ -18,11 +21,18 @@ export function statementOf(sql: readonly (string | undefined)[], values: readon
       hint,
     });
   }
+  if (values.some((value) => Array.isArray(value) && statements.has(value))) {
+    const hint = "Write the whole statement in one template.";
+    throw new PatinaError("bad-request", "a statement cannot be a value of another one", { status: 400, hint });
+  }
   const lists = values.map((value, i): readonly unknown[] => {
     const isInList = Array.isArray(value) && LIST_START.test(sql[i] ?? "") && LIST_END.test(sql[i + 1] ?? "");
     return isInList ? Array.from(value) : [value];
   });
-  return [sql.map((text = "", i) => text + (lists[i] ?? []).map(() => "?").join()).join(""), lists.flat()];
+  const marked = sql.map((text = "", i) => text + (lists[i] ?? []).map(() => "?").join());
+  const statement = [marked.join(""), lists.flat()] as const;
+  statements.add(statement);
+  return statement;
 }
 
 /** Throws `bad-request`. As in `JSON.stringify`, a property that is undefined is left out. */

@@ -147,6 +147,25 @@ test(
   },
 );
 
+test("without routers, a proxy leaves a stopped app, and finds the agent that knows a far one", async () => {
+  const [iad, fra, router] = [fleet.host("iad-1"), fleet.host("fra-1"), fleet.host("global-1")];
+  await Promise.all([put(iad, "last", [""]), put(fra, "far", [""])]);
+  const last = await follow(connectTo(iad), "last");
+  await untilPicked(last, { "iad-0": 100 });
+  await until("the router has told", async () => (await connectTo(iad).endpoints("last")).complete);
+  await router.kill();
+  onTestFinished(async () => router.start());
+  await until("the router is missed", async () => !(await connectTo(iad).endpoints("last")).complete);
+  await iad.client.transact(["UPDATE machines SET state = 'stopped' WHERE app = 'last'"]);
+  await untilPicked(last, { none: 100 });
+  expect(await connectTo(iad).resolve("last")).toMatchObject({ endpoints: [], complete: false });
+
+  const codes: string[] = [];
+  const patina = withOptions(connectTo(iad, fra), { onRetry: ({ code }) => codes.push(code) });
+  await untilPicked(await follow(patina, "far"), { "fra-0": 100 });
+  expect(codes).toEqual(["app-unknown"]);
+}, 60_000);
+
 test("a refused token fails the start, and later is reported while the list stays", async () => {
   const { api, client } = fleet.host("fra-1");
   const ca = readFileSync(join(fleet.authority("fra"), "ca.crt"));

@@ -88,6 +88,24 @@ test("an empty list needs the word of every selected region that has the app, bu
   expect(listOf(replica, { tags: ["primary"] }, silent)).toMatchObject({ endpoints: [], isTold: false });
 });
 
+test("without routers, a stopped app has an empty list only if the worker has their last word", () => {
+  const missing = [{ region: "(all others)", reason: "silent" }];
+  const listAt = (hasLastWord: boolean, ...more: PlacedRegion[]) => {
+    const regions = [region("iad", [{ state: "stopped" }]), ...more];
+    const placement = { app: "db", result: "found", complete: false, missing, regions } as const;
+    return callerList({ placement, isBlind: true, hasLastWord }, {}, { rules });
+  };
+  expect(listAt(true)).toMatchObject({ endpoints: [], complete: false, isTold: false });
+  expect(listAt(false).result).toBe("unknown");
+  expect(listAt(true, region("fra", [], { source: "index" })).result).toBe("unknown");
+});
+
+test("a named region's silent machines are no last resort while another named region passes", () => {
+  const regions = [region("iad", [{ worker: "down" }]), region("fra", [{}])];
+  expect(idsOf(regions, { regions: ["iad", "fra"] })).toEqual(["fra0"]);
+  expect(idsOf(regions, { regions: ["iad"] })).toEqual(["iad0"]);
+});
+
 test("a large app's kept machines serve callers with other rules and places", () => {
   const many = Array.from({ length: 200 }, () => ({ inner: "10.9.9.9:1" }));
   const placement = { app: "db", result: "found", complete: true, missing: [] } as const;

@@ -44,6 +44,8 @@ export interface Known {
   readonly placement: Omit<Placement, "endpoints">;
   /** The agent's map is not whole, so the app may be in further regions. */
   readonly isBlind?: boolean;
+  /** A blind worker has a router's last word on the app, or has no routers. So it knows of no further region to wait for. */
+  readonly hasLastWord?: boolean | undefined;
 }
 
 /** What the answering agent knows besides the app. */
@@ -85,16 +87,19 @@ export function callerList(known: Known, question: Question, at: Viewpoint): Cal
   const { tags = [], nearest } = question;
   const named = namedIn(question);
   // With a tag, all regions are judged together, or a silent former primary would be its own region's last resort.
-  const judging = { rules: at.rules, apart: tags.length === 0 ? named : undefined, seed: nearest?.seed };
+  const judging = { rules: at.rules, among: tags.length === 0 ? named : undefined, seed: nearest?.seed };
   const judged = candidatesOf(known.placement.regions, judging);
   const regions = withShares(inOrder(known.placement, judged, question, at), question, at.rules);
   const isPlain = regions.filter(({ seats }) => seats > 0).length <= 1 && regions.every(weighsTheSame);
   const endpoints = nearest === undefined ? byRank(regions, isPlain, question) : nearestOf(regions, nearest);
-  const isTold = isToldIn(known, named, at);
+  const gap = gapIn(known, named, at);
+  // Without routers, proxies must still leave an app's last machine when it stops or is drained.
+  const mayBeEmpty = gap === undefined || (gap === "unnamed" && known.hasLastWord === true);
   const lacks = lacksOf(known.placement, judged, endpoints, question, at);
   // A tag that selects nothing of a serving app is no guess: callers must leave a former primary, whatever a silent region has.
   const serves = [...judged].some(([region, all]) => (named?.includes(region) ?? true) && all.some(isListable));
-  const isUnknown = result === "unknown" || (!isTold && !serves) || (lacks.length > 0 && !endpoints.some(isPassing));
+  const isUnknown =
+    result === "unknown" || (!mayBeEmpty && !serves) || (lacks.length > 0 && !endpoints.some(isPassing));
   return {
     app,
     result: isUnknown ? "unknown" : result,
@@ -103,7 +108,7 @@ export function callerList(known: Known, question: Question, at: Viewpoint): Cal
     endpoints: isUnknown ? undefined : endpoints,
     regions,
     isPlain,
-    isTold: isTold && !isUnknown,
+    isTold: gap === undefined && !isUnknown,
   };
 }
 
@@ -211,16 +216,22 @@ function nearestOf(regions: readonly ListedRegion[], { seed, count }: NonNullabl
   return [...new Set([...drawn, ...used])].slice(0, count);
 }
 
-function isToldIn({ placement, isBlind }: Known, named: readonly string[] | undefined, at: Viewpoint): boolean {
+/** Whether a selected region that may have the app has told nothing: one that the agent can name, or only others. */
+function gapIn(
+  { placement, isBlind }: Known,
+  named: readonly string[] | undefined,
+  at: Viewpoint,
+): "named" | "unnamed" | undefined {
   const sourceOf = (name: string) => placement.regions.find(({ region }) => region === name)?.source;
   const hasTold = (name: string): boolean => sourceOf(name) === "region" || sourceOf(name) === "kept";
-  if (named?.every(hasTold) === true) return true;
+  if (named?.every(hasTold) === true) return undefined;
   // A region that is merely in doubt makes the list incomplete. If it made it unknown, proxies of the whole fleet would keep drained machines.
   const mayHaveApp = (name: string): boolean => sourceOf(name) === "index" || (name === at.ownRegion && !hasTold(name));
+  const missing = placement.missing.map(({ region }) => region);
+  const remembered = isBlind === true ? placement.regions.map(({ region }) => region) : [];
+  if ([...missing, ...remembered].some((name) => (named?.includes(name) ?? true) && mayHaveApp(name))) return "named";
   // A name in parentheses stands for regions that the agent cannot name.
-  const isGap = (name: string): boolean =>
-    name.startsWith("(") || ((named?.includes(name) ?? true) && mayHaveApp(name));
-  return isBlind !== true && !placement.missing.some(({ region }) => isGap(region));
+  return isBlind === true || missing.some((name) => name.startsWith("(")) ? "unnamed" : undefined;
 }
 
 /** What the list lacks because of the question. With any of these, only a passing machine makes it an answer. */

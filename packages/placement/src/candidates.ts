@@ -13,8 +13,8 @@ export type Candidates = ReadonlyMap<string, readonly Candidate[]>;
 
 export interface Judging {
   readonly rules: EndpointRules;
-  /** Each of these regions is judged by itself, and no other is. Default: all regions together. */
-  readonly apart: readonly string[] | undefined;
+  /** Only these regions are judged, so their silent machines are the last resort whatever the others have. Default: all. */
+  readonly among: readonly string[] | undefined;
   /** Shuffles each region's machines, always in the same way. Default: they are sorted by id. */
   readonly seed: string | undefined;
 }
@@ -32,8 +32,8 @@ export function candidatesOf(regions: readonly PlacedRegion[], judging: Judging)
   return candidates;
 }
 
-function judge(regions: readonly PlacedRegion[], { rules, apart, seed }: Judging): Candidates {
-  const machines = apart === undefined ? listMachines(regions, rules) : listApart(regions, apart, rules);
+function judge(regions: readonly PlacedRegion[], { rules, among, seed }: Judging): Candidates {
+  const machines = listMachines(regions, rules, among);
   const turns = machines.map((machine) => ({
     machine,
     turn: seed === undefined ? 0 : hash32(`${seed} ${machine.id}`),
@@ -46,12 +46,4 @@ function judge(regions: readonly PlacedRegion[], { rules, apart, seed }: Judging
     own.push({ ...machine, endpoint: endpointOf(whereabouts, row) });
   }
   return byRegion;
-}
-
-/** A live region's machines are its own last resort if all its workers are down. A lost region is compared with the other named ones. */
-function listApart(regions: readonly PlacedRegion[], named: readonly string[], rules: EndpointRules): ListedMachine[] {
-  return [...new Set(named)].flatMap((name) => {
-    const isLost = regions.some(({ region, contact }) => region === name && contact === "lost");
-    return listMachines(regions, rules, isLost ? named : name).filter(({ region }) => region === name);
-  });
 }

@@ -17,6 +17,8 @@ export interface Composed {
   readonly isPending: boolean;
   /** This agent's map is not whole. */
   readonly isBlind: boolean;
+  /** See `Known.hasLastWord`. */
+  readonly hasLastWord?: boolean | undefined;
   /** Only for a name in lower case. */
   readonly names: Spellings | undefined;
   /** When it changes by time alone. */
@@ -56,6 +58,7 @@ export class Seen implements Composed {
   /** Callers should wait for `View.settled`. */
   readonly isPending: boolean;
   readonly isBlind: boolean;
+  readonly hasLastWord: boolean | undefined;
   readonly names: Spellings | undefined;
   readonly expiresAtMs: number;
   readonly madeMs: number;
@@ -71,6 +74,7 @@ export class Seen implements Composed {
     this.placement = composed.placement;
     this.isPending = composed.isPending;
     this.isBlind = composed.isBlind;
+    this.hasLastWord = composed.hasLastWord;
     this.names = composed.names;
     this.expiresAtMs = composed.expiresAtMs;
     this.#ageMs = composed.ageMs;
@@ -111,8 +115,15 @@ export class Seen implements Composed {
 
   /** Takes a later state if only other columns differ, so that the texts that were made of this one stay. */
   renew(later: Composed, columns: Columns): boolean {
-    const factsOf = ({ placement: { complete, result }, isPending, isBlind, names, expiresAtMs }: Composed): string =>
-      JSON.stringify([complete, result, isPending, isBlind, names, String(expiresAtMs)]);
+    const factsOf = ({
+      placement: { complete, result },
+      isPending,
+      isBlind,
+      hasLastWord,
+      names,
+      expiresAtMs,
+    }: Composed): string =>
+      JSON.stringify([complete, result, isPending, isBlind, hasLastWord, names, String(expiresAtMs)]);
     if (factsOf(this) !== factsOf(later) || patchOf(this.placement, later.placement, columns) !== undefined)
       return false;
     [this.placement, this.#ageMs, this.#currentAtMs] = [later.placement, later.ageMs, undefined];

@@ -31,7 +31,10 @@ const ageMs = (): number => worker.peek("web", "own").ageMs(fleet.clock.monotoni
 const relayed = (): string[] =>
   must(fleet.served.get("router-1"), "a router").sent.filter((it) => it.includes('"app"'));
 
+let isFrozen = false;
+
 beforeEach(async () => {
+  isFrozen = false;
   fleet = new SmallFleet();
   iad = fleet.addRegion("iad", 2);
   fleet.addRegion("fra", 1);
@@ -47,6 +50,7 @@ beforeEach(async () => {
     worker: "self",
     replyOf: (app) => ({ app, part: partOf([row("old"), ...(app === "mine" ? [row("own", "self")] : [])]) }),
     hasWritten: (_app, id) => id === "own",
+    isFrozen: () => isFrozen,
     staleMs: () => fleet.clock.monotonicMs() - (staleSinceMs ?? fleet.clock.monotonicMs()),
     onChanged: (listener) => void listeners.push(listener),
   });
@@ -110,6 +114,16 @@ test.each(["down", "frozen", "stale"] as const)(
     expect(ageMs()).toBeGreaterThanOrEqual(70_000 + borrowedKeepMs);
   },
 );
+
+test("a worker on a full disk keeps the borrowed list for as long as no router answers", async () => {
+  isFrozen = true;
+  setStale(true);
+  await fleet.clock.run(60_000);
+  fleet.set("down", "router-1");
+  await fleet.clock.run(10 * borrowedKeepMs);
+  expect([listed(), worker.peek("web", "own").placement.complete]).toEqual(["new", false]);
+  expect(ageMs()).toBeGreaterThanOrEqual(10 * borrowedKeepMs);
+});
 
 test("it finds the router that reaches its region", async () => {
   fleet.addRouter();

@@ -9,6 +9,7 @@ const MACHINES_MAX = 10_000;
 export class OwnWrites {
   readonly #daemon: Pick<Daemon, "freshness" | "store">;
   readonly #writtenMs = new LRUCache<string, number>({ maxSize: MACHINES_MAX, sizeCalculation: () => 1 });
+  readonly #startMs = monotonicMs();
 
   constructor(daemon: Pick<Daemon, "freshness" | "onEvent" | "store">) {
     this.#daemon = daemon;
@@ -25,8 +26,13 @@ export class OwnWrites {
   /** See `OwnRegion.hasWritten`. An agent without a disk still sends what it has, and its last writes may have been replaced since. */
   has(app: string, id: string): boolean {
     const { freshness, store } = this.#daemon;
+    const { staleSinceMs } = freshness;
+    if (staleSinceMs === undefined || store.refusesWrites) return false;
     const atMs = this.#writtenMs.peek(keyOf(app, id));
-    return atMs !== undefined && atMs >= (freshness.staleSinceMs ?? Infinity) && !store.refusesWrites;
+    // After a restart behind the cut, only the disk knows.
+    return atMs === undefined
+      ? staleSinceMs <= this.#startMs && store.workerRows.wasWrittenAlone(id)
+      : atMs >= staleSinceMs;
   }
 }
 

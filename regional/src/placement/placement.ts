@@ -11,6 +11,7 @@ import {
   isWhole,
   nearestFirst,
   type PlacedRegion,
+  type Known,
   type Placement,
   type Question,
   type ResolveOptions,
@@ -165,7 +166,10 @@ export class PlacementFinder {
 
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#known(app, options, reason);
-    return this.#placement(app, regions, { complete: false, missing: [{ region: ALL_OTHERS, reason }] }, options);
+    const seen = this.#follow(app);
+    const hasLastWord = seen?.isBlind === false || seen?.hasLastWord;
+    const missing = [{ region: ALL_OTHERS, reason }];
+    return this.#placement(app, regions, { complete: false, missing, hasLastWord }, options);
   }
 
   /** The own region's rows, and the other regions as the view has them. */
@@ -187,7 +191,7 @@ export class PlacementFinder {
   #placement(
     app: string,
     all: readonly PlacedRegion[],
-    known: Pick<Placement, "complete" | "missing">,
+    known: Pick<Placement, "complete" | "missing"> & Pick<Known, "hasLastWord">,
     { near, regions: named }: Pick<Question, "near" | "regions"> = {},
   ): Placement {
     const { region: ownRegion, rules, view } = this.#options;
@@ -196,7 +200,12 @@ export class PlacementFinder {
     const complete = known.complete && regions.every(isWhole);
     const result = regions.length > 0 ? "found" : complete ? "absent" : "unknown";
     const placement = { app, result, complete, regions, missing: known.missing } as const;
-    return withEndpoints({ placement }, { near, regions: named }, { rules, places: view.regions, ownRegion });
+    const { hasLastWord } = known;
+    return withEndpoints(
+      { placement, hasLastWord },
+      { near, regions: named },
+      { rules, places: view.regions, ownRegion },
+    );
   }
 
   async #askRouters(app: string, query: URLSearchParams): Promise<Placement | { readonly reason: string }> {

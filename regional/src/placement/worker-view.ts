@@ -160,6 +160,7 @@ function ownRegion({ daemon, detail, workers }: WorkerViewOptions, parts: Region
     replyOf: (app) => parts.replyOf(app),
     spellingsOf: (lower) => names.spellingsOf(lower),
     staleMs: () => staleMsOf(daemon),
+    isFrozen: () => daemon.store.refusesWrites,
     cutOffSinceMs: () => workers.cutOffSinceMs,
     onChanged: (listener) => {
       workers.onCutOff(() => listener(undefined));

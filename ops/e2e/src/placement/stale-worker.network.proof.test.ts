@@ -155,7 +155,12 @@ describe("one of three workers", { ...needsRealNetwork("haproxy"), timeout: 300_
 
   test("starts on that disk, and has the right first answer about an app that it has never stored", async () => {
     await own.restart();
-    expectWithin(FOLLOWS_WITHIN_MS, await untilLists("web", [9011, 9012]));
+    const follows = async (): Promise<boolean> => {
+      const list = await listAt(own, "web");
+      expect(list.complete && passing(list) === "9001,9002", "its own copy passes for complete").toBe(false);
+      return passing(list) === "9011,9012";
+    };
+    expectWithin(FOLLOWS_WITHIN_MS, await until("it lists the new machines", follows, WITHIN_MS));
     const peer = must(others[0], "a worker");
     await put(peer, "unasked", 9021);
     expect(passing(await listAt(own, "unasked", "endpoints?regions=iad"))).toBe("9021");
@@ -180,6 +185,8 @@ describe("one of three workers", { ...needsRealNetwork("haproxy"), timeout: 300_
     await until("the peers hide the worker", async () => passing(await listAt(peer, "api")) === "4,6", WITHIN_MS);
     await untilLists("api", [1, 2, 4, 5, 6]);
     expect((await listAt(own, "api")).complete).toBe(false);
+    await own.restart();
+    await untilLists("api", [1, 2, 4, 5, 6]);
 
     const claim = await fleet.patina(
       "handoff",

@@ -71,7 +71,10 @@ export class Marks {
     const newestMs = hlcToMs(this.#parts.store.highWater());
     this.#floorMs = monotonicMs - (newestMs === 0 ? 0 : Math.max(0, wallMs - newestMs));
     this.#roundMs = monotonicMs;
-    return [this.#wake()];
+    const { store, node: self } = this.#parts;
+    // Its first reconciliation asks for nothing, and so proves nothing.
+    if (store.refusesWrites !== true || store.members.voters().every((node) => node === self)) return [this.#wake()];
+    return [...this.#tell({ ...FRESH, staleSinceMs: this.#floorMs }), this.#wake()];
   }
 
   onRound({ monotonicMs: nowMs }: Now): Effect[] {
@@ -237,7 +240,10 @@ export class Marks {
     const weight = delivery.isRelayed ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, this.#askable.size) : 1;
     const stuck = [...this.#askable].filter((node) => this.#watermarks.get(node)?.isStuck === true);
     const isUneven = late.length > 0 || [...this.#askable].some((node) => this.#watermarks.get(node)?.isStale);
-    const freshness = { ...verdictOf(late, { members: this.#counted.length + 1, weight }), stuck, isUneven };
+    return this.#tell({ ...verdictOf(late, { members: this.#counted.length + 1, weight }), stuck, isUneven });
+  }
+
+  #tell(freshness: Freshness): Effect[] {
     if (!isNews(this.freshness, freshness)) return [];
     const before = this.freshness;
     this.freshness = freshness;
@@ -246,7 +252,8 @@ export class Marks {
 
   #lateness(node: NodeId, watermark: Watermark, nowMs: number): LateMember | undefined {
     const lateAfterMs = LATE_AFTER * this.#everyMs;
-    if (watermark.overdueMs(nowMs, this.#everyMs) < lateAfterMs) return undefined;
+    const isUnproven = this.#parts.store.refusesWrites === true && watermark.currentAtMs === undefined;
+    if (!isUnproven && watermark.overdueMs(nowMs, this.#everyMs) < lateAfterMs) return undefined;
     const progressMs = Math.max(watermark.progressMs, this.#copiedMs);
     // An offer takes a moment to fetch. A stale copy gets no such moment, or it would pass for current as soon as a cut heals.
     const fetchMs = this.freshness.staleSinceMs === undefined ? lateAfterMs - this.#everyMs : 0;

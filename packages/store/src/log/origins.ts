@@ -10,6 +10,7 @@ import {
   type Hlc,
   holdAlso,
   type Holding,
+  originNode,
   type Holdings,
   holdsUpTo,
   must,
@@ -98,9 +99,10 @@ export class Origins {
   }
 
   /** The highest stamp of any held version or merged row. */
-  highWater(): Hlc {
+  highWater(exceptOfNode?: string): Hlc {
     let high = 0n;
-    for (const { hlc } of this.#byOrigin.values()) if (hlc > high) high = hlc;
+    for (const [origin, { hlc }] of this.#byOrigin)
+      if (hlc > high && (exceptOfNode === undefined || originNode(origin) !== exceptOfNode)) high = hlc;
     return high;
   }
 

@@ -2,6 +2,7 @@
 import { type Hlc, hlcToMs, originNode, type RowWrite, type SqlValue } from "@patina/base";
 import { hostOfRow, hostsOf, type NamedHost } from "@patina/endpoints";
 import type { StoreContext } from "../engine.js";
+import { encodeKey } from "../rows/row-codec.js";
 import type { Clock, StoredRow, TableRows } from "../rows/rows.js";
 import { quoteName } from "../sql/tokens.js";
 import type { WorkerOrders } from "../tables/orders.js";
@@ -58,6 +59,17 @@ export class WorkerRows {
     const { node, worker } = this.#context.owners.self;
     if (clock === undefined || this.#names.nodesNamed(worker).length < 2) return false;
     return rows.workerOf(key, values) === worker && !this.#nodesOf(this.hosts(worker), clock).includes(node);
+  }
+
+  /** Whether this node has written or deleted a row with this key, and has had no change of any other node since. */
+  wasWrittenAlone(id: string): boolean {
+    const { engine, guard, origins, owners } = this.#context;
+    const [keyBytes, othersHlc] = [encodeKey([id]), origins.highWater(owners.self.node)];
+    return [...engine.rows.values()].some((rows) => {
+      if (rows.table.key.length !== 1 || rows.workerColumn === undefined) return false;
+      const clock = guard.read(() => rows.read([id], keyBytes)?.clock ?? rows.tombstone(keyBytes));
+      return clock !== undefined && clock.hlc > othersHlc;
+    });
   }
 
   /** Whether a row of this agent's worker with this clock came from this host. */

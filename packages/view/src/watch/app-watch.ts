@@ -93,7 +93,8 @@ export class AppWatch {
     const { regions, missing, result, complete } = known.placement;
     const before = { regions: this.#regions, isUnknown: this.#unknown !== undefined, listed: this.#listed };
     const changed = regions.filter((placed) => !isSame(before.regions.get(placed.region), placed));
-    const grounds = [[regions, missing].map(namesOf), result, complete, known.isBlind, at.places && [...at.places]];
+    const sight = [known.isBlind, known.hasLastWord];
+    const grounds = [[regions, missing].map(namesOf), result, complete, sight, at.places && [...at.places]];
     const isAsBefore = changed.length === 0 && isEqual(grounds, this.#grounds);
     const list = isAsBefore ? undefined : callerList(known, this.#question, at);
     const order = list === undefined ? [...before.regions.keys()] : namesOf(list.regions);

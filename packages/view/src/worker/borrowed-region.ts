@@ -173,7 +173,7 @@ export class BorrowedRegion {
   }
 
   #standingOf(app: string): Standing | undefined {
-    const { clock, viewConfig } = this.#options;
+    const { clock, viewConfig, own } = this.#options;
     const [link, nowMs] = [this.#link, clock.monotonicMs()];
     const held = link?.mirror.get(app);
     if (link === undefined || held === undefined) return undefined;
@@ -182,8 +182,10 @@ export class BorrowedRegion {
       return isComing ? "awaited" : undefined;
     }
     if (link.isCurrent && link.whyStale(held, nowMs) === undefined) return "live";
+    // Behind a cut, the own copy has the later changes of this side. A frozen one has none.
+    const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;
+    const isYoung = this.#ageMs(app, nowMs) <= Math.min(keepMs, this.#staleMs);
     // An app that has gone back to the own copy returns only once it is live, so that it does not swing.
-    const isYoung = this.#ageMs(app, nowMs) <= Math.min(viewConfig.borrowedKeepMs, this.#staleMs);
     return isYoung && this.#standings.has(app) ? "kept" : undefined;
   }
 

@@ -12,6 +12,8 @@ export interface OwnRegion {
   staleMs?(): number;
   /** Whether this agent has written the machine while its copy was stale, so that the other agents may lack that. */
   hasWritten?(app: string, id: string): boolean;
+  /** True while the copy takes no changes at all, as on a full disk. */
+  isFrozen?(): boolean;
   /** Since when this agent hears less than half of its region. */
   cutOffSinceMs?(): number | undefined;
   /** The listener is called with an app or name that may have changed, or with undefined for all. */

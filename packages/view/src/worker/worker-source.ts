@@ -44,6 +44,7 @@ interface Far {
   readonly missing: readonly Missing[];
   readonly isPending?: boolean;
   readonly isWhole?: boolean;
+  readonly hasLastWord?: boolean;
   readonly expiresAtMs: number;
   readonly liveAge?: Composed["ageMs"];
 }
@@ -177,6 +178,7 @@ export class WorkerSource implements ViewSource {
       placement,
       isPending: isPending || far.isPending === true,
       isBlind: far.isWhole !== true,
+      hasLastWord: far.hasLastWord,
       names: joinSpellings(own.spellingsOf(app), held?.part?.names),
       expiresAtMs: Math.min(far.expiresAtMs, ownUntilMs),
       ageMs: ageAt(regions, nowMs, liveAges),
@@ -208,7 +210,8 @@ export class WorkerSource implements ViewSource {
       missing: [{ region: ALL_OTHERS, reason }],
       expiresAtMs: Infinity,
     });
-    if (held === undefined || routers().length === 0) return without("no global agent is configured");
+    if (held === undefined || routers().length === 0)
+      return { ...without("no global agent is configured"), hasLastWord: routers().length === 0 };
     const reason = this.link.whyStale(held, nowMs);
     const rowsUntilMs =
       need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, 2 * viewConfig.firstWordMs) : -Infinity;
@@ -235,8 +238,8 @@ export class WorkerSource implements ViewSource {
         return [{ ...region, grade: "stale", source: "kept", ageMs, note: reason }];
       },
     );
-    if (reason !== undefined) return { ...without(reason), regions, expiresAtMs };
     const { missing, blind } = held.part;
+    if (reason !== undefined) return { ...without(reason), regions, expiresAtMs, hasLastWord: blind !== true };
     return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: fleetAgeOf(mirror, held) };
   }
 

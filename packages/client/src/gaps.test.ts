@@ -1,3 +1,4 @@
+/** When a client returns to the agent that was named first. */
 import { expect, test } from "vitest";
 import { isNoWorse, type Listing } from "./gaps.js";
 

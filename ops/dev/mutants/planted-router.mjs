@@ -64,7 +64,7 @@ export const PLANTED_ROUTER = [
   {
     name: "a region whose machines are unknown seems to have none",
     file: `${ROUTER}/caller-list.ts`,
-    from: "(!isTold && !serves)",
+    from: "(!mayBeEmpty && !serves)",
     to: "false",
     test: RESOLVE,
   },

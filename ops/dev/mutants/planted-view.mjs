@@ -145,7 +145,7 @@ export const PLANTED_VIEW = [
   {
     name: "view: a worker without routers calls an app absent",
     file: `${VIEW}/worker/worker-source.ts`,
-    from: "if (reason !== undefined) return { ...without(reason), regions, expiresAtMs };",
+    from: "if (reason !== undefined) return { ...without(reason), regions, expiresAtMs, hasLastWord: blind !== true };",
     to: "",
     test: VIEWS,
   },

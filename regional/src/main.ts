@@ -1,6 +1,7 @@
 /** The program of a regional agent: `node regional/bundle/main.js --config FILE.toml`. */
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { catalogOnDemand, type RegionalContext } from "@patina/features";
+import { everySeconds, type Stop } from "@patina/system";
 import { RegionFinder } from "./routers/region-finder.js";
 import { Routers } from "./routers/routers.js";
 import { BorderDriver } from "./border/border-driver.js";
@@ -8,6 +9,7 @@ import { regionalConfigSchema } from "./config.js";
 import * as features from "./features.js";
 import { appNames } from "./machines/app-list.js";
 import { Detail } from "./machines/detail.js";
+import { silentNodesIn } from "./machines/silent-nodes.js";
 import { openWorkerView } from "./placement/worker-view.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
@@ -34,7 +36,12 @@ await runProgram({
       holdDownMs: config.summary.hold_down_ms,
       location: config.location,
     });
-    const workers = new WorkerParts(daemon, config.endpoints.address_column, () => finder.isUndivided);
+    const workers = new WorkerParts(daemon, {
+      addressColumn: config.endpoints.address_column,
+      witness: finder,
+      silent: silentNodesIn(daemon),
+    });
+    let stopTicking: Stop | undefined;
     try {
       const { address_column: addressColumn, only, keep, spill: spills } = config.endpoints;
       const endpointRules = { addressColumn, only, spills };
@@ -60,12 +67,13 @@ await runProgram({
         isSwitchedOff: () => false,
       };
       workers.start();
+      stopTicking = everySeconds(1, () => workers.tick());
       const [isInCharge, apps] = [() => workers.lifeCycle.isInCharge, async () => appNames(daemon, detail)];
       watchHealth({ daemon, vouching: workers.vouching, rules: endpointRules, isInCharge, apps });
       await finder.start();
       await daemon.serve<RegionalContext>(context, Object.values(features), handlers);
     } catch (thrown) {
-      workers.stop();
+      stopTicking?.();
       await daemon.stop();
       throw thrown;
     }
@@ -73,7 +81,7 @@ await runProgram({
     border.start(config.endpoints.address_column);
     return {
       stop: async () => {
-        workers.stop();
+        stopTicking?.();
         border.stop();
         await daemon.stop();
       },

@@ -1,6 +1,8 @@
 /** The routes of the router: apps, regions, placements and their explanations. */
-import { type DirectRoute, serve } from "@patina/api";
+import { type DirectRoute, leaseOf, serve } from "@patina/api";
 import { API } from "@patina/contract";
+import type { Daemon } from "@patina/daemon";
+import { RollCall } from "@patina/endpoints";
 import { addEndpointsRoute } from "@patina/view-io";
 import { gradeOf, type Placement, Publishers } from "@patina/placement";
 import { systemNow } from "@patina/system";
@@ -21,8 +23,12 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
   const { rib, resolving, reloads } = parts;
   serve(app, API.explain, async (c) => explainApp(parts, c.req.param("app")));
   const publishers = new Publishers();
-  rib.followRegions((region) => publishers.note(region, rib.regions.get(region)?.apis[0], systemNow().monotonicMs));
-  serve(app, API.listRegions, () => {
+  const rollCall = new RollCall(systemNow().monotonicMs);
+  rib.followRegions((region) =>
+    publishers.note(region, rib.regions.get(region)?.apis[0], systemNow().monotonicMs, hearsMostRouters(parts.daemon)),
+  );
+  serve(app, API.listRegions, (c) => {
+    const { isGuest, cluster, node } = leaseOf(c).caller;
     const now = systemNow();
     const regions = [...rib.regions.values()].map((region) => ({
       ...region,
@@ -31,7 +37,9 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
       ...publishers.of(region.region),
       trusted: parts.borders.regions.includes(region.region),
     }));
-    return { regions: regions.sort((a, b) => (a.region < b.region ? -1 : 1)) };
+    const isWorker = isGuest === true && cluster !== undefined && node !== undefined;
+    const roll = isWorker ? rollCall.answer(cluster, node, now.monotonicMs) : undefined;
+    return { regions: regions.sort((a, b) => (a.region < b.region ? -1 : 1)), roll };
   });
   serve(app, API.listIndexedApps, async (c, next) => {
     reloads.assertLoaded();
@@ -48,4 +56,10 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
   });
   const placement = addPlacementRoute(app, resolving);
   return (url, request) => endpoints(url, request) ?? placement(url, request);
+}
+
+function hearsMostRouters(daemon: Pick<Daemon, "members" | "nodeId" | "store">): boolean {
+  const heard = new Set(daemon.members().flatMap(({ nodeId, state }) => (state === "alive" ? nodeId : [])));
+  const voters = daemon.store.members.voters();
+  return voters.filter((node) => node === daemon.nodeId || heard.has(node)).length * 2 > voters.length;
 }

@@ -43,8 +43,8 @@ export const PLANTED_ROUTER = [
   {
     name: "an isolated agent declares the machines of its whole region unreachable",
     file: "packages/endpoints/src/worker-health.ts",
-    from: "enlisted.filter(isVisible).length * 2 < enlisted.length",
-    to: "enlisted.filter(isVisible).length === 0",
+    from: "if (isUnsure && isMinority) it.presence",
+    to: "if (isUnsure && voters.length === 0) it.presence",
     test: "packages/endpoints/src/worker-health.test.ts",
   },
   {
@@ -56,9 +56,9 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a restart takes the machines of its worker away",
-    file: "packages/endpoints/src/worker-health.ts",
-    from: "leftForMs: 60_000, unheardForMs",
-    to: "leftForMs: 0, unheardForMs",
+    file: "packages/endpoints/src/host-states.ts",
+    from: "left: 60_000,",
+    to: "left: 0,",
     test: "packages/endpoints/src/worker-health.test.ts",
   },
   {

@@ -6,6 +6,7 @@ import { PLANTED_BAD_ITEMS } from "./planted-bad-items.mjs";
 import { PLANTED_CHECKPOINTS } from "./planted-checkpoints.mjs";
 import { PLANTED_ADMISSION } from "./planted-admission.mjs";
 import { PLANTED_CLOCKS } from "./planted-clocks.mjs";
+import { PLANTED_HOSTS } from "./planted-hosts.mjs";
 import { PLANTED_IN_CLUSTERS } from "./planted-in-clusters.mjs";
 import { PLANTED_IN_OLD_COPIES } from "./planted-in-old-copies.mjs";
 import { PLANTED_MEMBERSHIP } from "./planted-membership.mjs";
@@ -27,6 +28,7 @@ export const PLANTED = [
   ...PLANTED_TIERS,
   ...PLANTED_VIEW,
   ...PLANTED_WORKERS,
+  ...PLANTED_HOSTS,
   ...PLANTED_ADMISSION,
   ...PLANTED_CLOCKS,
   ...PLANTED_YEAR,

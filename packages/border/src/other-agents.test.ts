@@ -42,7 +42,6 @@ test.each([
   expect(others.rival).toBeUndefined();
 });
 
-const DAY_MS = 86_400_000;
 const OWN = { apis: ["self"], ageMs: 0, solePublisherMs: 60_000 };
 
 test.each([
@@ -56,5 +55,5 @@ test.each([
   expect(others.isUndivided(0)).toBe(false);
   others.look(OWN, ALONE, 0);
   others.look(region, ALONE, 1);
-  expect([others.isUndivided(DAY_MS), others.isUndivided(DAY_MS + 1)]).toEqual([wanted, false]);
+  expect([others.isUndivided(10_000), others.isUndivided(10_001)]).toEqual([wanted, false]);
 });

@@ -25,8 +25,8 @@ const REMEMBERED_MS = 60_000;
 const MARGIN_MS = 5000;
 /** Longer than the other side of a partition needs to restart or replace its publisher. */
 const SOLE_PUBLISHER_MS_MIN = 60_000;
-/** A router's answer counts for this long. One agent of a large region asks only every few hours. */
-const WITNESSED_MS = 86_400_000;
+/** A router's answer counts for this long. An agent that is about to drop rows asks again and again. */
+const WITNESSED_MS = 10_000;
 
 export class OtherAgents {
   /** The agents of the last heartbeat that are no live members here. */

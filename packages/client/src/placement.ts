@@ -65,6 +65,8 @@ export interface PlacedRegion {
   readonly lateWorkers?: readonly string[];
   /** Only for a region that has fallen silent. It ranks behind the others. */
   readonly contact?: "lost" | "returning";
+  /** Less than half of its agents is left. It keeps its rank although `contact` says `returning`. */
+  readonly minority?: true;
   /** Regions that rank before this one, although it is nearer. */
   readonly nearerThan?: readonly string[];
   readonly note?: string;

@@ -1,6 +1,6 @@
 /** One running agent, as its tier and its features use it. Each tier adds its own tables and routes. */
 import { type AgentPort, agentRoutes, type Asker, type ExtraHandlers, httpProtocol } from "@patina/api";
-import type { Write, WriteOutcome } from "@patina/base";
+import type { Now, Write, WriteOutcome } from "@patina/base";
 import { type DataDir } from "@patina/data-dir";
 import { type LiveQueriesHost, type ReaderPool } from "@patina/queries";
 import { type AgentStore, rewriteAt, SalvageFiles } from "@patina/recovery";
@@ -82,6 +82,11 @@ export class Daemon {
 
   get nodeId(): string {
     return this.#dataDir.identity.nodeId;
+  }
+
+  /** For code that the simulator runs with clocks of its own. */
+  now(): Now {
+    return systemNow();
   }
 
   /** True once this agent has caught up with its peers, and while no newer process has taken its node id. */

@@ -22,3 +22,4 @@ export type { ListenerAccess, ListenerAuth } from "./listeners/listener-auth.js"
 export { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 export { revokedDigest } from "./access/revoked-hosts.js";
 export { PATINA } from "./events/event-record.js";
+export { FINDINGS } from "./setup-faults/findings.js";

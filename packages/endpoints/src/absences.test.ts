@@ -11,7 +11,7 @@ function next(nowMs: number, more: Partial<MissedHost> = {}, count = new Absence
     [{ id: "a", sinceMs: 0, isDeparted: true, record: undefined, ...more }],
     LIMIT_MS,
     nowMs,
-    true,
+    () => true,
   )[0]?.[1];
 }
 
@@ -27,7 +27,12 @@ test("a host is removed at the limit, and its rows are dropped three days later,
 
 test("a side of a partition removes a host, and keeps its rows", () => {
   const due = (record?: AbsenceRecord): unknown =>
-    new AbsenceCount(1).due([{ id: "a", sinceMs: 0, isDeparted: true, record }], LIMIT_MS, DROP_MS, false)[0]?.[1];
+    new AbsenceCount(1).due(
+      [{ id: "a", sinceMs: 0, isDeparted: true, record }],
+      LIMIT_MS,
+      DROP_MS,
+      () => false,
+    )[0]?.[1];
   const removed = { awayMs: DROP_MS, isRemoved: true };
   expect([due(), due({ awayMs: LIMIT_MS, isRemoved: true })]).toEqual([removed, removed]);
 });

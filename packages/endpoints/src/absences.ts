@@ -6,7 +6,7 @@
  *
  * The host's own agent lifts the record in any state, and writes its rows again.
  */
-import type { Orders } from "./worker-orders.js";
+import { type Orders, removedNodes } from "./worker-orders.js";
 
 export interface AbsenceRecord {
   readonly awayMs: number;
@@ -47,6 +47,11 @@ export function areAutoRemoved(orders: Orders, nodes: readonly string[]): boolea
   return nodes.length > 0 && nodes.every((node) => absenceOf(orders, node)?.isRemoved === true);
 }
 
+/** Whether an operator or the region has removed each of these nodes. */
+export function areGivenUp(orders: Orders, nodes: readonly string[]): boolean {
+  return nodes.every((node) => removedNodes(orders).includes(node) || areAutoRemoved(orders, [node]));
+}
+
 export class AbsenceCount {
   readonly #generation: number;
   /** By host, the record that this agent saw last, and when the absence would have begun if all of it had been witnessed here. */
@@ -64,7 +69,7 @@ export class AbsenceCount {
     missed: readonly T[],
     limitMs: number,
     nowMs: number,
-    isUndivided: boolean,
+    isUndivided: () => boolean,
   ): [T, AbsenceRecord][] {
     const before = this.#counts;
     this.#counts = new Map();
@@ -87,11 +92,11 @@ export class AbsenceCount {
     { record, isDeparted }: MissedHost,
     awayMs: number,
     limitMs: number,
-    mayDrop: boolean,
+    mayDrop: () => boolean,
   ): AbsenceRecord | undefined {
     if (record?.isRemoved !== true) {
       if (awayMs >= limitMs + (isDeparted ? 0 : ABSENCE_MS.withoutDeparture)) return { awayMs, isRemoved: true };
-    } else if (mayDrop && awayMs >= limitMs + ABSENCE_MS.rowsKept)
+    } else if (awayMs >= limitMs + ABSENCE_MS.rowsKept && mayDrop())
       return { awayMs, isRemoved: true, droppedIn: this.#generation };
     return awayMs - (record?.awayMs ?? 0) >= ABSENCE_MS.recordEvery ? { ...record, awayMs } : undefined;
   }

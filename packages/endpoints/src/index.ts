@@ -1,5 +1,12 @@
 /** Where an app can be reached: endpoints, the health of their workers, and which region counts for a machine that moves. */
-export { AbsenceCount, absenceOf, type AbsenceRecord, areAutoRemoved, type MissedHost } from "./absences.js";
+export {
+  AbsenceCount,
+  absenceOf,
+  type AbsenceRecord,
+  areAutoRemoved,
+  areGivenUp,
+  type MissedHost,
+} from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
 export { type AppHealth, healthOf, HEALTHS, isAllFailing, NO_MACHINES } from "./app-health.js";
 export {
@@ -63,8 +70,18 @@ export {
 } from "./move-notes.js";
 export { isFailing, type Bar, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
 export { RegistrarLeases, type RegistrarReport, type RegistrarState, reportIn } from "./registrar-leases.js";
-export { type Absence, type AgentSeen, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";
-export { holderAt, hostOfRow, hostsOf, type NamedHost, withTakeover } from "./worker-hosts.js";
+export { type AgentSeen, HOST_STATES, type HostState, isHeard } from "./host-states.js";
+export { type Roll, ROLL_CALL, RollCall, Rolls } from "./roll-call.js";
+export { type Absence, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";
+export {
+  claimantsOfRow,
+  holderAt,
+  hostOfRow,
+  hostsOf,
+  type NamedHost,
+  previousHolder,
+  withTakeover,
+} from "./worker-hosts.js";
 export {
   isInTransfer,
   orderedBar,

@@ -11,6 +11,8 @@ import { isFailing, isLastResort, type Out } from "./out.js";
 export interface SteeredRegion {
   readonly region: string;
   readonly contact?: Contact | undefined;
+  /** Most of its agents are silent. It spills whatever `endpoints.spill` says, or its last hosts would get the traffic of all. */
+  readonly isMinority?: boolean;
   /** Its machines are as last known. */
   readonly isUnheard: boolean;
   /** The index says that it serves, but its machines are not known any more. */
@@ -101,7 +103,7 @@ function seat(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<Regio
   const lost = usual.filter(({ contact }) => contact !== undefined);
   // Spreading a small region's traffic too widely costs latency. Sending a large one's to a tiny neighbour takes that down.
   const lostSize = largest(lost.some(({ isUncounted }) => isUncounted) ? tallies : lost);
-  const size = Math.max(lostSize, spills ? largest(usual) : 0);
+  const size = Math.max(lostSize, largest(usual.filter(({ isMinority }) => spills || isMinority === true)));
   const reason = size === lostSize ? "for-lost" : "spill";
   const seated = new Map<Tally, Pick<RegionShare, "seats" | "reason">>([
     [first, { seats: first.passing, reason: "nearest" }],

@@ -1,6 +1,7 @@
 /** When the machines of a worker count as unreachable. */
 import { beforeEach, describe, expect, test } from "vitest";
-import { type AgentSeen, WorkerHealth } from "./worker-health.js";
+import type { AgentSeen } from "./host-states.js";
+import { WorkerHealth } from "./worker-health.js";
 
 let health: WorkerHealth;
 beforeEach(() => (health = new WorkerHealth()));

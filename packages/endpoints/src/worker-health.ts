@@ -1,40 +1,18 @@
-/**
- * Decides which workers of a region are down, from what one agent sees of the others. Nothing is written to the database: when a worker's
- * agent returns, its machines count again at once.
- */
+/** Follows the states of a region's hosts at one agent, and tells which workers are down. `host-states.ts` has the states. */
+import {
+  type AgentSeen,
+  holderAmong,
+  HOST_STATES,
+  type HostState,
+  isHeard,
+  lastWordOf,
+  type Presence,
+  presenceOf,
+  stateOf,
+  votes,
+} from "./host-states.js";
 import type { Bar } from "./out.js";
-
-/** An agent of the region, as another one sees it. */
-export interface AgentSeen {
-  readonly node: string;
-  /** Undefined for an agent of an earlier release, which does not name it. */
-  readonly worker: string | undefined;
-  /** Undefined if membership does not know the agent. */
-  readonly state: "alive" | "suspect" | "dead" | "left" | undefined;
-  /** False once the agent was evicted. */
-  readonly isEnlisted: boolean;
-  /** It was dead when this agent last ran. */
-  readonly wasDead?: boolean;
-  /** This copy may lack changes that the agent has made while it was away. */
-  readonly isBehind?: boolean;
-  /** A restore has dropped it, and its host is expected back: the time since the first host returned. */
-  readonly awaitedForMs?: number | undefined;
-  /** An operator takes its host to another region, and its machines run on meanwhile. */
-  readonly isInTransfer?: boolean;
-  /** The agent has given its worker another name since. */
-  readonly isFormerName?: boolean;
-  /** The departure that the region has recorded. It outlasts restarts, and membership's memory. */
-  readonly departure?: { readonly how: "left" | "dead"; readonly agoMs: number } | undefined;
-}
-
-export interface WorkerHealthConfig {
-  /** An agent that left counts as down after this time: every restart and upgrade announces a departure. */
-  readonly leftForMs: number;
-  /** After its own start, an agent needs this long to hear of all others. */
-  readonly unheardForMs: number;
-}
-
-const defaultWorkerHealthConfig: WorkerHealthConfig = { leftForMs: 60_000, unheardForMs: 20_000 };
+import { type Roll, ROLL_CALL } from "./roll-call.js";
 
 export interface Absence {
   /** How its agent went, as earlier releases are told. */
@@ -59,113 +37,141 @@ export type WorkersDown = ReadonlyMap<string, Absence>;
 const LIKELIEST_FIRST: readonly Absence["bar"][] = [undefined, "left", "renamed", "evicted"];
 
 const LONG_GONE_MS = 3_600_000;
-const CATCHING_UP: Absence = { state: "dead", bar: "evicted", isRecorded: true };
+/** An agent that is cut off declares its peers dead one after the other, and knows within this time that it has lost most of them. */
+const SURE_AFTER_MS = 60_000;
+
+/** What this agent knows of another, from the last look that included it. */
+interface Known {
+  unheardSinceMs: number | undefined;
+  wasEvicted: boolean;
+  state: HostState;
+  absence: NodeAbsence | undefined;
+}
 
 export class WorkerHealth {
-  readonly #config: WorkerHealthConfig;
-  /** Since when an agent has been away without being dead. */
-  readonly #awaySince = new Map<string, number>();
-  readonly #missedSince = new Map<string, number>();
-  readonly #absent = new Map<string, NodeAbsence>();
-  readonly #overdue = new Set<string>();
-  /** Agents that were evicted while they were away, until their changes have arrived. */
-  readonly #evicted = new Set<string>();
+  readonly #known = new Map<string, Known>();
+  readonly #presences = new Map<string, Presence>();
+  readonly #surelySilent: Set<string>;
+  #minoritySinceMs: number | undefined;
+  #isWitnessed = false;
   #isWaiting = false;
 
-  constructor(config: WorkerHealthConfig = defaultWorkerHealthConfig) {
-    this.#config = config;
+  /** `surelySilent` is that of this agent's last run. */
+  constructor(surelySilent: readonly string[] = []) {
+    this.#surelySilent = new Set(surelySilent);
   }
 
-  /** The last look has given an absent agent more time, so the answer will change by itself. */
+  /** Nodes that no doubt brings back, although the region could not record their departure. */
+  get surelySilent(): readonly string[] {
+    return [...this.#surelySilent];
+  }
+
+  /** Since when this agent hears less than half of the voters. */
+  get minoritySinceMs(): number | undefined {
+    return this.#minoritySinceMs;
+  }
+
+  /** It is in a minority, and a router tells it which of the others still run. */
+  get isWitnessed(): boolean {
+    return this.#isWitnessed;
+  }
+
+  /** The last look has given an absent agent more time, or waits for the routers' word, so the answer may change by itself. */
   get isWaiting(): boolean {
     return this.#isWaiting;
   }
 
-  /** Undefined if the node counted as up at the last look that included it. */
-  absenceOf(node: string): NodeAbsence | undefined {
-    return this.#absent.get(node);
+  /** Undefined for a node that no look has included. */
+  stateOf(node: string): HostState | undefined {
+    return this.#known.get(node)?.state;
   }
 
-  /** Whether the node has been silent for longer than a restart takes, even if this agent may be the isolated one. */
-  isOverdue(node: string): boolean {
-    return this.#overdue.has(node);
+  /** The first of these nodes that holds its name. */
+  holderAmong(nodes: readonly string[]): string | undefined {
+    return holderAmong(nodes, this.#presences);
+  }
+
+  /** Undefined unless the node is missed. */
+  absenceOf(node: string): NodeAbsence | undefined {
+    return this.#known.get(node)?.absence;
   }
 
   /** `agents` are all enlisted ones with this agent, and any others together with all agents of the same worker. */
-  look(agents: readonly AgentSeen[], nowMs: number): WorkersDown {
-    // An agent that sees fewer than half of its region may be the isolated one. Agents that have departed say nothing about that.
-    const enlisted = agents.filter(
-      (it) => it.isEnlisted && it.state !== "left" && (it.departure === undefined || isVisible(it)),
-    );
-    const isInDoubt = enlisted.filter(isVisible).length * 2 < enlisted.length;
+  look(agents: readonly AgentSeen[], nowMs: number, askRouters: () => Roll | undefined = () => undefined): WorkersDown {
+    const seen = agents.map((agent) => ({ agent, presence: this.#notePresence(agent, nowMs) }));
+    const voters = seen.filter(({ agent, presence }) => votes(agent, presence));
+    // Suspects count as absent here. Behind a cut all peers are suspected before the first is declared dead.
+    const isMinority = voters.filter(({ agent }) => agent.state === "alive").length * 2 < voters.length;
+    this.#minoritySinceMs = isMinority ? (this.#minoritySinceMs ?? nowMs) : undefined;
+    const roll = isMinority ? askRouters() : undefined;
+    this.#isWitnessed = roll !== undefined;
+    this.#isWaiting = isMinority;
+    for (const it of seen) {
+      const { node, departure } = it.agent;
+      const isUnrecorded = it.presence === "silent" && departure === undefined;
+      if (isUnrecorded && this.#isSure(node, roll, nowMs)) this.#surelySilent.add(node);
+      else this.#surelySilent.delete(node);
+      const isUnsure = isUnrecorded && !this.#surelySilent.has(node);
+      if (isUnsure && isMinority) it.presence = "doubted";
+      this.#isWaiting ||= isUnsure || ["awaited", "restarting", "catching-up"].includes(it.presence);
+      this.#presences.set(node, it.presence);
+    }
     const down = new Map<string, Absence>();
     const up = new Set<string>();
-    this.#isWaiting = false;
-    for (const agent of agents) {
-      const { worker } = agent;
-      const absence = this.#isUp(agent, nowMs) ? undefined : absenceOf(agent);
-      this.#isWaiting ||= absence === undefined && !isVisible(agent);
-      if (absence === undefined) this.#overdue.delete(agent.node);
-      else this.#overdue.add(agent.node);
-      const isUp = absence === undefined || (isInDoubt && !absence.isRecorded);
-      const counted = isUp ? undefined : absence;
-      this.#note(agent, counted, nowMs);
-      const hiding = this.#isCatchingUp(agent, absence) ? CATCHING_UP : counted;
-      if (worker === undefined) continue;
-      if (hiding === undefined) up.add(worker);
-      else if (isLikelier(hiding, down.get(worker))) down.set(worker, hiding);
+    for (const { agent, presence } of seen) {
+      const absence = HOST_STATES[presence].traffic === "yes" ? undefined : absenceOf(agent, presence);
+      const known = this.#knownOf(agent.node);
+      const isMissed = absence !== undefined && HOST_STATES[presence].isMissed;
+      known.state = stateOf(agent, this.#presences);
+      known.absence = isMissed ? { sinceMs: known.unheardSinceMs ?? nowMs, isRecorded: absence.isRecorded } : undefined;
+      if (agent.worker === undefined) continue;
+      if (absence === undefined) up.add(agent.worker);
+      else if (isLikelier(absence, down.get(agent.worker))) down.set(agent.worker, absence);
     }
     for (const worker of up) down.delete(worker);
     return down;
   }
 
-  /**
-   * The rows of an evicted worker may be days old, and no list's age has counted them since. So its machines stay hidden after its
-   * return, until its changes have arrived. Its host counts as up meanwhile, since lag removes nothing.
-   */
-  #isCatchingUp({ node, isBehind, awaitedForMs }: AgentSeen, absence: Absence | undefined): boolean {
-    if (absence?.bar === "evicted" && awaitedForMs === undefined) this.#evicted.add(node);
-    if (absence !== undefined) return false;
-    if (isBehind !== true) this.#evicted.delete(node);
-    this.#isWaiting ||= this.#evicted.has(node);
-    return this.#evicted.has(node);
+  /** Doubt keeps what passed, and revives nothing. Only the host itself does that, by reaching this agent or a router. */
+  #isSure(node: string, roll: Roll | undefined, nowMs: number): boolean {
+    if (roll?.nodes.includes(node) === true) return false;
+    if (this.#surelySilent.has(node)) return true;
+    if (this.#minoritySinceMs === undefined)
+      return nowMs - (this.#knownOf(node).unheardSinceMs ?? nowMs) >= SURE_AFTER_MS;
+    // A host that runs behind the cut has noticed it at about the same time, and has asked the routers since.
+    return roll?.isWhole === true && nowMs - this.#minoritySinceMs >= ROLL_CALL.heardMs;
   }
 
-  #note(agent: AgentSeen, absence: Absence | undefined, nowMs: number): void {
-    const { node } = agent;
-    const sinceMs = this.#missedSince.get(node) ?? nowMs;
-    if (isVisible(agent)) this.#missedSince.delete(node);
-    else this.#missedSince.set(node, sinceMs);
-    if (absence === undefined) this.#absent.delete(node);
-    else this.#absent.set(node, { sinceMs, isRecorded: absence.isRecorded });
+  #notePresence(seen: AgentSeen, nowMs: number): Presence {
+    const agent = this.#surelySilent.has(seen.node) ? { ...seen, wasDead: true } : seen;
+    const known = this.#knownOf(agent.node);
+    known.unheardSinceMs = isHeard(agent) ? undefined : (known.unheardSinceMs ?? nowMs);
+    const presence = presenceOf(agent, {
+      awayForMs: nowMs - (known.unheardSinceMs ?? nowMs),
+      wasEvicted: known.wasEvicted,
+    });
+    if (presence === "gone") known.wasEvicted ||= agent.isFormerName !== true && agent.awaitedForMs === undefined;
+    else if (!HOST_STATES[presence].isMissed) known.wasEvicted = presence === "catching-up";
+    return presence;
   }
 
-  #isUp(agent: AgentSeen, nowMs: number): boolean {
-    const { node, isEnlisted, departure } = agent;
-    const state = lastState(agent);
-    // The hosts of a restored region return one by one, and the first must not get the traffic of all.
-    if (state === undefined && !isEnlisted && (agent.awaitedForMs ?? Infinity) < this.#config.unheardForMs) return true;
-    if (isEnlisted && state === "left" && agent.isInTransfer === true) return true;
-    // Nobody expects an evicted agent back, so it gets no time.
-    if (!isEnlisted || (state !== "left" && state !== undefined)) {
-      this.#awaySince.delete(node);
-      return isVisible(agent);
-    }
-    const sinceMs = this.#awaySince.get(node) ?? nowMs;
-    if (departure !== undefined && departure.agoMs >= this.#config.leftForMs) return false;
-    this.#awaySince.set(node, sinceMs);
-    return nowMs - sinceMs < (state === "left" ? this.#config.leftForMs : this.#config.unheardForMs);
+  #knownOf(node: string): Known {
+    const known = this.#known.get(node) ?? {
+      unheardSinceMs: undefined,
+      wasEvicted: false,
+      state: "awaited",
+      absence: undefined,
+    };
+    this.#known.set(node, known);
+    return known;
   }
 }
 
-function lastState({ state, departure, wasDead }: AgentSeen): AgentSeen["state"] {
-  return state ?? departure?.how ?? (wasDead === true ? "dead" : undefined);
-}
-
-function absenceOf(agent: AgentSeen): Absence {
-  const state = lastState(agent) === "left" ? "left" : "dead";
-  if (!agent.isEnlisted) return { state, bar: agent.isFormerName === true ? "renamed" : "evicted", isRecorded: true };
-  if (state === "left") return { state, bar: "left", isRecorded: true };
+function absenceOf(agent: AgentSeen, presence: Presence): Absence {
+  if (presence === "catching-up") return { state: "dead", bar: "evicted", isRecorded: true };
+  const state = lastWordOf(agent) === "left" ? "left" : "dead";
+  if (presence === "gone") return { state, bar: agent.isFormerName === true ? "renamed" : "evicted", isRecorded: true };
+  if (presence === "stopped") return { state, bar: "left", isRecorded: true };
   const isLongGone = (agent.departure?.agoMs ?? 0) > LONG_GONE_MS;
   return { state, bar: undefined, isRecorded: agent.departure !== undefined, ...(isLongGone && { isLongGone }) };
 }
@@ -174,8 +180,4 @@ function isLikelier(one: Absence, other: Absence | undefined): boolean {
   if (other === undefined) return true;
   if (one.bar === other.bar) return !one.isRecorded || (other.isLongGone === true && one.isLongGone !== true);
   return LIKELIEST_FIRST.indexOf(one.bar) < LIKELIEST_FIRST.indexOf(other.bar);
-}
-
-function isVisible({ state }: AgentSeen): boolean {
-  return state === "alive" || state === "suspect";
 }

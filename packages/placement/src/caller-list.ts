@@ -14,7 +14,7 @@ import {
 } from "@patina/endpoints";
 import { type Candidate, type Candidates, candidatesOf } from "./candidates.js";
 import { mergeRegions, type PlacedRegion, type Placement, type RegionAnswer } from "./merge.js";
-import { distanceTo, type Location, type Near, nearestFirst } from "./near.js";
+import { contactIn, distanceTo, type Location, type Near, nearestFirst } from "./near.js";
 import type { Missing, Plan } from "./plan.js";
 
 /** What a caller selects. */
@@ -143,7 +143,8 @@ function inOrder(placement: Known["placement"], judged: Candidates, question: Qu
   const ranked = nearestFirst(placement.regions, near, locationOf);
   const distances = ranked.map(({ region }) => distanceTo(region, near, locationOf));
   const machinesOf = (region: string) => selectIn(region, judged.get(region) ?? [], question);
-  const told = ranked.map(({ region, contact, out, grade, source, class: cls, nearerThan: byRouter = [] }, place) => {
+  const told = ranked.map((placed, place) => {
+    const { region, out, grade, source, class: cls, nearerThan: byRouter = [] } = placed;
     const own = distances[place] ?? 0;
     // As in the order itself, the router's round trips decide between equal distances.
     const isFarther = (other: PlacedRegion, otherPlace: number): boolean =>
@@ -152,7 +153,8 @@ function inOrder(placement: Known["placement"], judged: Candidates, question: Qu
     const farther = ranked.slice(0, place).filter(isFarther);
     const isUncounted = source === "index" && cls === "serving";
     const nearerThan = farther.map((it) => it.region);
-    return { region, contact, out, isUnheard, isUncounted, nearerThan, machines: machinesOf(region) };
+    const standing = { contact: contactIn(placed), isMinority: placed.minority === true };
+    return { region, ...standing, out, isUnheard, isUncounted, nearerThan, machines: machinesOf(region) };
   });
   // The note of a move may be all that is known of the machine's new region.
   const noted = [...judged.keys()]

@@ -35,7 +35,7 @@ export { suspectsIn } from "./rib/row-state.js";
 export { Quarantine, type QuarantinedRow } from "./rib/quarantine.js";
 export { REGION_NAME } from "./rib/rows.js";
 export { type Feature, FEATURES, NOTHING_OFF, type Switches, SWITCHES_MAX } from "./rib/switches.js";
-export { type Location, type Near, nearestFirst, rttRank } from "./near.js";
+export { AS_MINORITY, type Location, type Near, nearestFirst, rttRank } from "./near.js";
 export {
   type Ask,
   isPartial,

@@ -15,6 +15,7 @@ import {
 } from "@patina/endpoints";
 import type { PlacementClass } from "./fib.js";
 import type { Grade } from "./grade.js";
+import { AS_MINORITY } from "./near.js";
 import type { Ask, Missing, Plan } from "./plan.js";
 
 /** One machine as the region stores it. The router does not read it. */
@@ -70,6 +71,8 @@ export interface PlacedRegion extends Circumstances {
   readonly instances: readonly InstanceRow[];
   /** Missing for a live region. */
   readonly contact?: Contact;
+  /** Less than half of its agents is left. See `AS_MINORITY`. */
+  readonly minority?: true;
   /** Regions that rank before it, although the router finds it nearer. Its size decides how widely its traffic is divided. */
   readonly nearerThan?: readonly string[];
   /** A remark about this part of the answer. */
@@ -205,11 +208,15 @@ function circumstancesOf({ hosts, moves, out, leftOut = 0, shortened, lateWorker
 }
 
 function contactOf(
-  { contact, nearerThan }: Ask,
+  { contact, nearerThan, isMinority }: Ask,
   { endpointRules }: Plan,
-): Pick<PlacedRegion, "contact" | "nearerThan"> {
-  const isSteering = contact !== undefined || endpointRules.spills === true;
-  return { ...(contact && { contact }), ...(isSteering && nearerThan && { nearerThan }) };
+): Pick<PlacedRegion, "contact" | "minority" | "nearerThan"> {
+  const isSteering = contact !== undefined || isMinority === true || endpointRules.spills === true;
+  return {
+    ...(contact && { contact }),
+    ...(isMinority && AS_MINORITY),
+    ...(isSteering && nearerThan && { nearerThan }),
+  };
 }
 
 function saidBy(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "grade" | "source" | "note"> {

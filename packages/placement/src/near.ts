@@ -38,11 +38,24 @@ interface Ranked {
   readonly region: string;
   readonly source?: string;
   readonly contact?: Contact | undefined;
+  readonly minority?: true | undefined;
   readonly class?: string | undefined;
 }
 
+/**
+ * A minority keeps its rank, and spills what it cannot carry. Readers of version 0.3.0 would send it all traffic, so it looks
+ * `returning` to them.
+ */
+export const AS_MINORITY = { contact: "returning", minority: true } as const;
+
+/** Undefined for a region that ranks as live. */
+export function contactIn({ contact, minority }: Pick<Ranked, "contact" | "minority">): Contact | undefined {
+  return minority === true && contact === "returning" ? undefined : contact;
+}
+
 /** What counts before the distance, the gravest flaw first. The lowest rank is the best. */
-export function rankOf({ source, contact, class: cls }: Ranked): number {
+export function rankOf(region: Ranked): number {
+  const [{ source, class: cls }, contact] = [region, contactIn(region)];
   const flaws = [source === "index", contact === "lost", cls === "standby", contact === "returning"];
   return flaws.reduce((rank, hasFlaw) => 2 * rank + Number(hasFlaw), 0);
 }

@@ -44,6 +44,8 @@ export interface RouterView {
   readonly rttMs?: (region: string) => number | undefined;
   /** Undefined for a region that this router counts as live. */
   readonly contactOf?: (region: string) => Contact | undefined;
+  /** True for a live region of which less than half of the agents is left. */
+  readonly isMinority?: (region: string) => boolean;
   /** True for a region whose entries in the index may be outdated, whatever its heartbeats say. */
   readonly isDoubted?: (region: string) => boolean;
   /** Regions that answer this router, although its stale index lacks their heartbeats. Any app may have begun there. */
@@ -62,6 +64,7 @@ export interface Ask {
   readonly generation: number;
   readonly reason: "index" | "probe";
   readonly contact?: Contact | undefined;
+  readonly isMinority?: boolean;
   /** For a region that is lost or on standby: those that rank before it, although it is nearer. */
   readonly nearerThan?: readonly string[];
 }
@@ -196,6 +199,7 @@ function askOf(view: RouterView, region: string, route: Route | undefined, now: 
     generation: Math.max(route?.generation ?? 0, state?.generation ?? 0),
     reason: route === undefined ? "probe" : "index",
     contact: view.contactOf?.(region),
+    isMinority: view.isMinority?.(region) === true,
   };
 }
 

@@ -31,11 +31,14 @@ export interface Publishing {
 export class Publishers {
   readonly #runs = new Map<string, Run>();
 
-  /** Call it for each heartbeat, with the time of a monotonic clock. */
-  note(region: string, api: string | undefined, heardMs: number): void {
+  /**
+   * Call it for each heartbeat, with the time of a monotonic clock. `hearsMost` says whether this router hears most routers. If not, the
+   * other side of the region may publish at those, so no time counts.
+   */
+  note(region: string, api: string | undefined, heardMs: number, hearsMost = true): void {
     const run = this.#runs.get(region);
     if (run !== undefined && run.api === api) {
-      const forMs = run.forMs + Math.min(heardMs - run.heardMs, PAUSE_COUNTED_MS_MAX);
+      const forMs = hearsMost ? run.forMs + Math.min(heardMs - run.heardMs, PAUSE_COUNTED_MS_MAX) : 0;
       this.#runs.set(region, { ...run, heardMs, forMs, beats: run.beats + 1 });
       return;
     }

@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { PlacedRegion } from "./merge.js";
 import { type CallerList, callerList, machineShares, type Question, type Viewpoint } from "./caller-list.js";
+import { AS_MINORITY } from "./near.js";
 
 type Caller = Question & Viewpoint;
 
@@ -97,6 +98,13 @@ test.each([
   ["4/4L 2/100 100/100", "0 100 0"],
 ])("without spilling, only a lost region's traffic is divided: %s", (regions, shares) => {
   expect(percents(fleet(regions), unspilled)).toBe(shares);
+});
+
+test("the survivor of fifty hosts keeps only its part of the traffic, also without `spill`, and is not taken for lost", () => {
+  const withMinority = (text: string): PlacedRegion[] =>
+    fleet(text, "silent").map((it) => (it.region === "a" ? { ...it, ...AS_MINORITY } : it));
+  expect(percents(withMinority("1/50 100/100"), unspilled)).toBe("4 96");
+  expect(percents(withMinority("5/5 100/100"), unspilled)).toBe("100 0");
 });
 
 test("expired registrations with the address of a passing machine spill nothing", () => {

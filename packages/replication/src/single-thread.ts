@@ -62,6 +62,10 @@ export class SingleThread {
     return this.#agent.hasSynced;
   }
 
+  hasCaughtUpWith(node: NodeId): boolean {
+    return this.#agent.hasCaughtUpWith(node);
+  }
+
   get freshness(): Agent["freshness"] {
     return this.#agent.freshness;
   }

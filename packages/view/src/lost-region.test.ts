@@ -73,6 +73,18 @@ test("an agent that hears less than half of its region does not keep it first", 
   expect([await after(9), await after(2)]).toEqual([LIVE, LOST]);
 });
 
+test("a minority that routers witness is not lost, and looks returning to earlier releases", async () => {
+  Object.assign(iad, { isCutOff: true, isWitnessed: true });
+  expect(await after(30)).toEqual(LIVE);
+  expect(worker.peek("web").placement.regions[0]).toMatchObject({
+    region: "iad",
+    contact: "returning",
+    minority: true,
+  });
+  iad.isWitnessed = false;
+  expect(await after(12)).toEqual(LOST);
+});
+
 test("an agent that has not caught up does not end the loss", async () => {
   iad.state = "down";
   await after(15);

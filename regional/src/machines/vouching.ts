@@ -1,6 +1,5 @@
 /** Tells answers which machines nothing vouches for: those of workers that are down or drained, and of registrars that are silent. */
 import type { ChangedRow } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
 import {
   areAutoRemoved,
   type Bar,
@@ -16,6 +15,7 @@ import {
 } from "@patina/endpoints";
 import { ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
 import { FormerHosts } from "./former-hosts.js";
+import type { HostAgent } from "./host-agent.js";
 import type { Workers } from "./workers.js";
 
 export interface Vouched {
@@ -39,14 +39,18 @@ const BARRED_MAX = 256;
 export class Vouching {
   readonly formerHosts: FormerHosts;
   readonly #addressColumn: string;
-  readonly #store: Daemon["store"];
+  readonly #store: HostAgent["store"];
   readonly #workers: Workers;
   /** By worker, for those that an answer has named. */
   readonly #registered = new Map<string, Registered>();
   readonly #listeners = new Set<(workers: readonly string[] | undefined) => void>();
   #barred: readonly string[] | undefined;
 
-  constructor(daemon: Pick<Daemon, "store" | "onEvent" | "hasSynced">, workers: Workers, addressColumn: string) {
+  constructor(
+    daemon: Pick<HostAgent, "store" | "onEvent" | "hasSynced" | "now">,
+    workers: Workers,
+    addressColumn: string,
+  ) {
     this.formerHosts = new FormerHosts(daemon, workers, addressColumn);
     this.#addressColumn = addressColumn;
     this.#store = daemon.store;

@@ -2,6 +2,7 @@
 import type { AgentEvent } from "@patina/replication";
 import { must, type RowWrite, type Write } from "@patina/base";
 import type { Member } from "@patina/membership";
+import { systemNow } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { appsOn, machinesOf } from "./machines.js";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";
@@ -9,7 +10,8 @@ import { OwnName } from "../workers/own-name.js";
 import { Vouching } from "./vouching.js";
 import { Workers } from "./workers.js";
 
-const log = { debug: () => undefined, info: () => undefined };
+const log = { debug: () => undefined, info: () => undefined, warn: () => undefined };
+const now = systemNow;
 const member = (nodeId: string, state: Member["state"]): Member => {
   return { nodeId, state, address: "", boot: 1, incarnation: 0, meta: { api: "" } };
 };
@@ -24,44 +26,46 @@ beforeEach(() => {
   members = [];
   const { store } = region;
   const [nodeId = ""] = store.origin.match(/^.{32}/) ?? [];
-  workers = new Workers({
-    nodeId,
-    store,
-    log,
-    deadAtLastStop: new Set(),
-    hasCaughtUpWith: () => true,
-    members: () => members,
-    onEvent: (listener) => void (onEvent = listener),
-  });
+  workers = new Workers(
+    {
+      nodeId,
+      store,
+      log,
+      now,
+      credentials: undefined,
+      deadAtLastStop: new Set(),
+      hasCaughtUpWith: () => true,
+      members: () => members,
+      onEvent: (listener) => void (onEvent = listener),
+    },
+    { roll: () => undefined },
+    { read: () => [], keep: () => undefined },
+  );
 });
 
 afterEach(() => {
   region.close();
 });
 
-test("an agent names its own worker once, and is not ready before", async () => {
+test("an agent names its own worker once, and is neither ready nor writable before", async () => {
   const { store } = region;
   const write = async (one: Write) => must(store.commit([one], 1)[0], "an outcome");
-  const ownName = new OwnName(
-    { store, log, write, nodeId: store.owners.self.node, credentials: undefined, hasSynced: true },
-    workers,
-  );
+  const ownName = new OwnName({ store, log, write, nodeId: store.owners.self.node, now, hasSynced: true }, workers);
+  workers.start();
   expect(ownName.unreadyReasons).toEqual([expect.stringContaining("recording its worker's name")]);
+  expect(ownName.refusal?.code).toBe("not-ready");
   ownName.tick();
   await vi.waitFor(() => expect([...store.workers.all().values()]).toEqual([store.owners.self.worker]), 20_000);
   const { head } = store.holdings().get(store.origin) ?? { head: 0 };
   for (let second = 0; second < 3; second++) ownName.tick();
   expect(store.holdings().get(store.origin)?.head).toBe(head);
-  expect(ownName.unreadyReasons).toEqual([]);
+  await expect.poll(() => [ownName.unreadyReasons, ownName.refusal]).toEqual([[], undefined]);
 });
 
 test("an agent that cannot record its worker's name becomes ready all the same", async () => {
   const { store } = region;
   const write = async (): Promise<never> => Promise.reject(new Error("the disk is full"));
-  const ownName = new OwnName(
-    { store, log, write, nodeId: store.owners.self.node, credentials: undefined, hasSynced: true },
-    workers,
-  );
+  const ownName = new OwnName({ store, log, write, nodeId: store.owners.self.node, now, hasSynced: true }, workers);
   ownName.tick();
   await expect.poll(() => ownName.unreadyReasons).toEqual([]);
   expect(store.workers.all().size).toBe(0);
@@ -81,7 +85,7 @@ test("machines of a worker that goes down are named until it returns, and only r
   }
   const told: (readonly string[])[] = [];
   workers.onChanged((changed) => told.push(changed));
-  const vouching = new Vouching({ store, onEvent: () => undefined, hasSynced: true }, workers, "address");
+  const vouching = new Vouching({ store, onEvent: () => undefined, now, hasSynced: true }, workers, "address");
   const hosts = (): unknown => machinesOf(store, vouching, "web", { limit: 10 }).hosts;
   members = [member("a", "alive"), member("b", "alive")];
   workers.start();

@@ -1,10 +1,13 @@
 /** Follows which workers of the region run, so that answers can say which machines are unreachable. */
 import { isDeepStrictEqual } from "node:util";
 import { type ChangedRow, hlcToMs } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
 import {
   type Absence,
   type AgentSeen,
+  areGivenUp,
+  HOST_STATES,
+  type HostState,
+  isHeard,
   isInTransfer,
   type NodeAbsence,
   removedNodes,
@@ -13,18 +16,12 @@ import {
   type WorkersDown,
 } from "@patina/endpoints";
 import { MEMBERS_TABLE_NAME, ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
-import { systemNow } from "@patina/system";
+import type { HostAgent, SilentNodes, Witness } from "./host-agent.js";
 
-/** The parts of a daemon that this reads. */
-export interface WorkersInputs extends Pick<
-  Daemon,
-  "nodeId" | "members" | "onEvent" | "deadAtLastStop" | "hasCaughtUpWith"
-> {
-  readonly store: Pick<Daemon["store"], "members" | "workers" | "orders"> & {
-    readonly owners: { readonly self: { readonly worker: string } };
-  };
-  readonly log: Pick<Daemon["log"], "info">;
-}
+type Inputs = Pick<
+  HostAgent,
+  "credentials" | "deadAtLastStop" | "hasCaughtUpWith" | "log" | "members" | "nodeId" | "now" | "onEvent" | "store"
+>;
 
 /** In a larger region many members change at once, and one look serves all changes of this time. */
 const LOOK_AT_ONCE_MEMBERS_MAX = 64;
@@ -33,14 +30,18 @@ const LOGGED_MAX = 100;
 /** So often a look finds the silent workers that have been gone for long. */
 const AGEING_TICKS = 30;
 
-/** Names and removals decide which agent speaks for a worker, and a transfer for how long. */
+/** Names, tenures and removals decide which agent speaks for a worker, and a transfer for how long. */
 function isOfNames({ table, key }: ChangedRow): boolean {
-  return table === WORKERS_TABLE_NAME || (table === ORDERS.table && (key[1] === "removal" || key[1] === "transfer"));
+  return (
+    table === WORKERS_TABLE_NAME || (table === ORDERS.table && /^(removal|transfer|tenure\/)/.test(String(key[1])))
+  );
 }
 
 export class Workers {
-  readonly #daemon: WorkersInputs;
-  readonly #health = new WorkerHealth();
+  readonly #daemon: Inputs;
+  readonly #witness: Pick<Witness, "roll">;
+  readonly #silent: SilentNodes;
+  readonly #health: WorkerHealth;
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
   readonly #down = new Map<string, Absence>();
   /** The agents of each worker at the last look that included it. */
@@ -55,13 +56,15 @@ export class Workers {
   #membersAtLook = 0;
   #gathering: NodeJS.Timeout | undefined;
   readonly #cutListeners = new Set<() => void>();
-  #cutOffSinceMs: number | undefined;
   /** By worker, its nodes that are not up, as a text to notice changes. */
   readonly #absentHosts = new Map<string, string>();
   #isReplaced = false;
 
-  constructor(daemon: WorkersInputs) {
+  constructor(daemon: Inputs, witness: Pick<Witness, "roll">, silent: SilentNodes) {
     this.#daemon = daemon;
+    this.#witness = witness;
+    this.#silent = silent;
+    this.#health = new WorkerHealth(silent.read());
   }
 
   get down(): WorkersDown {
@@ -82,12 +85,42 @@ export class Workers {
     return this.#health.absenceOf(node);
   }
 
-  /** Whether the node vouches for its machines. One that an operator has removed does not. */
-  isUp(node: string): boolean {
-    const { workers, orders, owners } = this.#daemon.store;
-    // A host that replaces another may never hear a majority, and must not wait for its predecessor for ever.
-    if (workers.all().get(node) === owners.self.worker && this.#health.isOverdue(node)) return false;
-    return this.absenceOf(node) === undefined && !removedNodes(orders.of(workers.all().get(node) ?? "")).includes(node);
+  /** A node that the region does not know is `gone`. */
+  stateOf(node: string): HostState {
+    return this.#health.stateOf(node) ?? "gone";
+  }
+
+  /** Whether the node's machines pass. */
+  vouches(node: string): boolean {
+    const [{ workers, owners }, state] = [this.#daemon.store, this.stateOf(node)];
+    // This agent has taken the name from a doubted namesake, so it must not list the machines of both.
+    return (
+      HOST_STATES[state].traffic === "yes" && !(state === "doubted" && workers.all().get(node) === owners.self.worker)
+    );
+  }
+
+  /** The nodes of this name whose agents are heard. */
+  heardOf(worker: string): string[] {
+    return this.agentsOf(worker).flatMap((agent) => (isHeard(agent) ? agent.node : []));
+  }
+
+  /** The nodes of older hosts with this agent's worker's name. */
+  get elders(): readonly string[] {
+    const { store, nodeId } = this.#daemon;
+    return this.#eldersOf(nodeId, store.owners.self.worker);
+  }
+
+  /** The older host that keeps this agent from its name. */
+  get elderHolder(): string | undefined {
+    return this.#health.holderAmong(this.elders);
+  }
+
+  /** A host without a certificate gets a new node id with each new disk. So it counts as the former host, unless that was removed. */
+  get isDistinct(): boolean {
+    const { store, credentials } = this.#daemon;
+    const { worker } = store.owners.self;
+    const former = store.workers.nodesNamed(worker);
+    return credentials !== undefined || (former.length > 0 && areGivenUp(store.orders.of(worker), former));
   }
 
   /** Every name that an agent has or had. */
@@ -101,7 +134,7 @@ export class Workers {
     return agents.map((agent) => {
       const { departure } = agent;
       if (departure === undefined) return agent;
-      return { ...agent, departure: { ...departure, agoMs: departure.agoMs + systemNow().wallMs - wallMs } };
+      return { ...agent, departure: { ...departure, agoMs: departure.agoMs + this.#daemon.now().wallMs - wallMs } };
     });
   }
 
@@ -117,10 +150,15 @@ export class Workers {
 
   /** Since when this agent hears less than half of its region. */
   get cutOffSinceMs(): number | undefined {
-    return this.#cutOffSinceMs;
+    return this.#health.minoritySinceMs;
   }
 
-  /** Calls the listener when such a time begins or ends. */
+  /** It is cut off, but routers tell it which of the others run. So its lists can still be followed. */
+  get isWitnessed(): boolean {
+    return this.#health.isWitnessed;
+  }
+
+  /** Calls the listener when either of these changes. */
   onCutOff(listener: () => void): void {
     this.#cutListeners.add(listener);
   }
@@ -149,12 +187,14 @@ export class Workers {
 
   /** Also runs whenever a member's state or name changes. */
   look(): void {
-    const { monotonicMs: nowMs, wallMs } = systemNow();
+    const { monotonicMs: nowMs, wallMs } = this.#daemon.now();
     clearTimeout(this.#gathering);
     this.#gathering = undefined;
     this.#hasNews = false;
     const agents = this.#agentsAt(wallMs);
-    const down = this.#health.look(agents, nowMs);
+    const [{ cutOffSinceMs, isWitnessed }, silent] = [this, this.#health.surelySilent];
+    const down = this.#health.look(agents, nowMs, () => this.#witness.roll());
+    if (!isDeepStrictEqual(silent, this.#health.surelySilent)) this.#silent.keep(this.#health.surelySilent);
     const byWorker = new Map([...this.#unsettled].map((worker): [string, AgentSeen[]] => [worker, []]));
     for (const agent of agents) if (agent.worker !== undefined) byWorker.get(agent.worker)?.push(agent);
     const changed = [...byWorker].flatMap(([worker, own]) =>
@@ -165,8 +205,8 @@ export class Workers {
       this.#daemon.log.info({ workers, down: this.#down.size }, "workers went down or returned");
       for (const listener of this.#listeners) listener(changed);
     }
-    const present = agents.filter(({ isEnlisted, departure, state }) => isEnlisted && !departure && state !== "left");
-    this.#noteCutOff(present.filter(({ state }) => state === "alive").length * 2 < present.length, nowMs);
+    if (cutOffSinceMs !== this.cutOffSinceMs || isWitnessed !== this.isWitnessed)
+      for (const listener of this.#cutListeners) listener();
   }
 
   /** Returns whether the worker's absence has changed, or that of one of its hosts. */
@@ -176,7 +216,7 @@ export class Workers {
     const isSettled = agents.length === 0 || (absence !== undefined && agents.every(({ isEnlisted }) => !isEnlisted));
     if (isSettled) this.#unsettled.delete(worker);
     const absent = agents
-      .flatMap(({ node }) => (this.absenceOf(node) === undefined ? [] : node))
+      .flatMap(({ node }) => (this.vouches(node) ? [] : `${node} ${this.stateOf(node)}`))
       .sort()
       .join();
     const isSame =
@@ -212,6 +252,8 @@ export class Workers {
     const formerNames = store.workers.formerNames();
     for (const node of enlisted) this.#noteName(store.workers.all().get(node));
     for (const { worker } of formerNames) this.#noteName(worker);
+    const own = store.owners.self.worker;
+    if (store.workers.nodesNamed(own).length > 0) this.#noteName(own);
     const workers = new Map(
       [...this.#unsettled].flatMap((worker) => store.workers.nodesNamed(worker).map((node) => [node, worker] as const)),
     );
@@ -229,13 +271,31 @@ export class Workers {
       const isAwaited = store.members.wasDropped(node) && !store.members.isNodeEvicted(node);
       const awaitedForMs = isAwaited ? restoredForMs : undefined;
       const isBehind = node !== nodeId && !this.#daemon.hasCaughtUpWith(node);
-      const seen = { node, worker, state, departure, wasDead, awaitedForMs, isBehind, isEnlisted: enlisted.has(node) };
-      return isInTransfer(store.orders.of(worker ?? ""), node, wallMs) ? { ...seen, isInTransfer: true } : seen;
+      const name = node === nodeId ? own : workers.get(node);
+      const standing = {
+        isEnlisted: enlisted.has(node),
+        isRemoved: name !== undefined && removedNodes(store.orders.of(name)).includes(node),
+        isInTransfer: worker !== undefined && isInTransfer(store.orders.of(worker), node, wallMs),
+        isUnnamed: node === nodeId && workers.get(node) !== own,
+        elders: name === undefined || state !== "alive" ? [] : this.#eldersOf(node, name),
+      };
+      return { node, worker, state, departure, wasDead, awaitedForMs, isBehind, ...standing };
     });
     const former = formerNames.map(({ node, worker }): AgentSeen => {
       return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };
     });
     return [...present, ...former];
+  }
+
+  /** A host whose name is not recorded yet will be the newest. */
+  #eldersOf(node: string, worker: string): string[] {
+    const { store } = this.#daemon;
+    if (store.workers.nodesNamed(worker).every((it) => it === node)) return [];
+    const hosts = store.workerRows.hosts(worker);
+    const own = hosts.findIndex(({ nodes }) => nodes.includes(node));
+    const older = own === -1 ? hosts.filter(() => this.isDistinct) : hosts.slice(0, own);
+    const removed = removedNodes(store.orders.of(worker));
+    return older.flatMap(({ nodes }) => nodes).filter((it) => !removed.includes(it));
   }
 
   #noteName(worker: string | undefined): void {
@@ -248,11 +308,5 @@ export class Workers {
     if (!store.members.wasDropped(nodeId)) return undefined;
     const first = store.members.firstEnlistment();
     return first === undefined ? 0 : wallMs - hlcToMs(first);
-  }
-
-  #noteCutOff(isCutOff: boolean, nowMs: number): void {
-    if (isCutOff === (this.#cutOffSinceMs !== undefined)) return;
-    this.#cutOffSinceMs = isCutOff ? nowMs : undefined;
-    for (const listener of this.#cutListeners) listener();
   }
 }

@@ -40,7 +40,7 @@ export interface PlacementFinderOptions {
   /** See `OwnRegion.staleMs`. */
   readonly staleMs: () => number;
   readonly view: View;
-  readonly source: Pick<WorkerSource, "link" | "own" | "ownRegionLostAtMs">;
+  readonly source: Pick<WorkerSource, "link" | "own" | "ownStanding">;
   readonly rules: EndpointRules;
   /** No router has answered. */
   readonly onFailure: () => void;
@@ -55,12 +55,12 @@ export class PlacementFinder {
 
   /** This agent has all changes of its region, and the routers have not lost that. */
   get isCurrent(): boolean {
-    return this.#options.parts.hasSynced() && this.#options.staleMs() === 0 && !this.#isLost;
+    return this.#options.parts.hasSynced() && this.#options.staleMs() === 0 && this.#standing.contact === undefined;
   }
 
-  get #isLost(): boolean {
-    const { link, ownRegionLostAtMs } = this.#options.source;
-    return link.failure === undefined && monotonicMs() >= ownRegionLostAtMs;
+  get #standing(): Pick<PlacedRegion, "contact" | "minority"> {
+    const { source } = this.#options;
+    return source.ownStanding(source.link.failure === undefined);
   }
 
   /** What `find` answers from this region alone, if that holds until the app changes or `isCurrent` ends. */
@@ -83,8 +83,8 @@ export class PlacementFinder {
     const here = placed !== undefined && placed.ageMs > 0 && !accepts(optionsOf(query), placed) ? undefined : placed;
     // It is not complete, because the other regions have not been asked.
     const own = here && this.#placement(app, [here], { complete: false, missing: [] });
-    const isLost = this.#isLost;
-    if (!isLost && own !== undefined && (await this.#serves(own))) return own;
+    const standing = this.#standing;
+    if (standing.contact === undefined && own !== undefined && (await this.#serves(own))) return own;
     const options = optionsOf(query);
     const recalled = this.#recall(this.#follow(app), options);
     if (recalled !== undefined) return recalled;
@@ -92,8 +92,8 @@ export class PlacementFinder {
     if (!("result" in answer)) return this.#lastKnown(app, options, answer.reason);
     const regions = this.#amended(answer, options, here !== undefined).map((it): PlacedRegion => {
       if (it.region !== region) return it;
-      const { contact: _ofRouter, ...judgedHere } = it;
-      return isLost ? { ...judgedHere, contact: "lost" } : judgedHere;
+      const { contact: _contact, minority: _minority, ...judgedHere } = it;
+      return { ...judgedHere, ...standing };
     });
     if (regions.length === 0) return answer;
     const { endpoints: _beforeAmending, ...rest } = answer;

@@ -112,6 +112,7 @@ function feedOf({ daemon, detail, workers, vouching }: WorkerViewOptions, parts:
         barred: vouching.barred,
         ...(daemon.hasSynced ? {} : { behind: true }),
         ...(workers.cutOffSinceMs === undefined ? {} : { unreached: 1 }),
+        ...(workers.isWitnessed && { witnessed: true }),
         ...(daemon.freshness.staleSinceMs === undefined ? {} : { stale_ms: staleMsOf(daemon) }),
         ...(daemon.freshness.isUneven ? { uneven: true } : {}),
       }),
@@ -161,6 +162,7 @@ function ownRegion({ daemon, detail, workers }: WorkerViewOptions, parts: Region
     spellingsOf: (lower) => names.spellingsOf(lower),
     staleMs: () => staleMsOf(daemon),
     isFrozen: () => daemon.store.refusesWrites,
+    isWitnessed: () => workers.isWitnessed,
     cutOffSinceMs: () => workers.cutOffSinceMs,
     onChanged: (listener) => {
       workers.onCutOff(() => listener(undefined));

@@ -7,9 +7,11 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, Rng, usableApi } from "@patina/base";
 import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
+import { type Roll, ROLL_CALL, Rolls } from "@patina/endpoints";
 import { type KnownHere, OtherAgents, type RegionAtRouter } from "@patina/border";
 import { newSeed, systemNow } from "@patina/system";
 import { z } from "zod";
+import type { Witness } from "../machines/host-agent.js";
 import type { Routers } from "./routers.js";
 
 const PAUSE_MIN_MS = 1000;
@@ -28,16 +30,20 @@ const regionsDocument = z.object({
       rival: z.string().optional(),
     }),
   ),
+  roll: z.object({ nodes: z.array(z.string()), isWhole: z.boolean() }).optional(),
 });
 const membersDocument = z.object({ cluster: z.object({ name: z.string() }), self: z.object({ address: z.string() }) });
 
-export class RegionFinder {
+export class RegionFinder implements Witness {
   readonly #daemon: Daemon;
   readonly #routers: Routers;
   readonly #others: OtherAgents;
   readonly #rng = new Rng(newSeed());
   readonly #beganMs = systemNow().monotonicMs;
   readonly #stopped = new AbortController();
+  readonly #rolls = new Rolls();
+  /** Somebody has wanted the routers' word since they were last asked. */
+  #isWanted = false;
 
   constructor(daemon: Daemon, routers: Routers) {
     this.#daemon = daemon;
@@ -66,10 +72,21 @@ export class RegionFinder {
     throw failure ?? new AppError("not-ready", "this agent is empty, and the routers know other agents of its region");
   }
 
-  /** Whether the routers confirm that no other side of this region runs. A region without routers has nobody to ask. */
-  get isUndivided(): boolean {
+  /** A region without routers has nobody to ask. */
+  isUndivided(): boolean {
+    this.#isWanted = true;
     const hasRouters = this.#routers.inOrder(this.#daemon.store.cluster.name).length > 0;
     return !hasRouters || this.#others.isUndivided(systemNow().monotonicMs);
+  }
+
+  roll(): Roll | undefined {
+    if (this.#live > ROLL_CALL.agentsMax) return undefined;
+    this.#isWanted = true;
+    return this.#rolls.at(systemNow().monotonicMs);
+  }
+
+  get #live(): number {
+    return this.#daemon.members().filter(({ state }) => state === "alive").length + 1;
   }
 
   async #follow(): Promise<void> {
@@ -77,11 +94,12 @@ export class RegionFinder {
     let lookedMs = -Infinity;
     while (!signal.aborted) {
       const nowMs = systemNow().monotonicMs;
-      const live = this.#daemon.members().filter(({ state }) => state === "alive").length + 1;
-      if (this.#others.isDoubted || nowMs - lookedMs >= live * PAUSE_MS) {
-        lookedMs = nowMs;
+      const pauseMs = this.#isWanted ? ROLL_CALL.askEveryMs : this.#live * PAUSE_MS;
+      if (this.#others.isDoubted || nowMs - lookedMs >= pauseMs) {
+        [lookedMs, this.#isWanted] = [nowMs, false];
         await this.#look();
-        await this.#callStranger();
+        // A stranger behind a cut takes its whole timeout, and the routers must go on hearing this agent.
+        void this.#callStranger();
       }
       await delay(PAUSE_MIN_MS, undefined, { signal }).catch(() => undefined); // A cancelled wait ends the loop.
     }
@@ -90,7 +108,11 @@ export class RegionFinder {
   /** Returns the error of the first router if none has answered. */
   async #look(): Promise<AppError | undefined> {
     const { name, generation } = this.#daemon.store.cluster;
-    const asking = this.#routers.inOrder(name).map(async (api) => this.#ask(api, API.listRegions, regionsDocument));
+    const asking = this.#routers.inOrder(name).map(async (api) => {
+      const told = await this.#ask(api, API.listRegions, regionsDocument);
+      this.#rolls.note(api, told.roll, systemNow().monotonicMs);
+      return told;
+    });
     const answer = await Promise.any(asking).catch((thrown: unknown) =>
       asAppError((thrown as AggregateError).errors[0]),
     );

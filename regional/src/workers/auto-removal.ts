@@ -1,6 +1,6 @@
 /** Removes hosts that stay away for longer than the region allows. That is a guess, so each step is one that the host can take back. */
 import type { RowWrite } from "@patina/base";
-import { type Daemon, PATINA } from "@patina/daemon";
+import { PATINA } from "@patina/daemon";
 import {
   AbsenceCount,
   absenceOf,
@@ -9,7 +9,7 @@ import {
   removedNodes,
   WHOLE_REGION,
 } from "@patina/endpoints";
-import { systemNow } from "@patina/system";
+import type { HostAgent, Witness } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
 import { inTransactions, writeRows } from "./write-rows.js";
 
@@ -24,31 +24,31 @@ const HOSTS_AT_ONCE_MAX = 20;
 const RETRY_AFTER_MS = 30_000;
 
 export class AutoRemoval {
-  readonly #daemon: Daemon;
+  readonly #daemon: HostAgent;
   readonly #workers: Workers;
-  readonly #isUndivided: () => boolean;
+  readonly #witness: Witness;
   readonly #count: AbsenceCount;
   readonly #failedMs = new Map<string, number>();
   /** An agent that is cut off is no witness of anybody's absence. */
   #cutOffUntilMs = -Infinity;
   #isWriting = false;
 
-  constructor(daemon: Daemon, workers: Workers, isUndivided: () => boolean) {
+  constructor(daemon: HostAgent, workers: Workers, witness: Witness) {
     this.#daemon = daemon;
     this.#workers = workers;
-    this.#isUndivided = isUndivided;
+    this.#witness = witness;
     this.#count = new AbsenceCount(daemon.store.cluster.generation);
-    workers.onCutOff(() => (this.#cutOffUntilMs = systemNow().monotonicMs));
+    workers.onCutOff(() => (this.#cutOffUntilMs = this.#daemon.now().monotonicMs));
   }
 
   /** Call it every second. */
   tick(isInCharge: () => boolean): void {
     const seconds = this.#daemon.store.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
     if (seconds === undefined || this.#isWriting || !isInCharge()) return;
-    const nowMs = systemNow().monotonicMs;
+    const nowMs = this.#daemon.now().monotonicMs;
     for (const [id, atMs] of this.#failedMs) if (nowMs - atMs > RETRY_AFTER_MS) this.#failedMs.delete(id);
     const due = this.#count
-      .due(this.#missed(), Number(seconds) * 1000, nowMs, this.#isUndivided())
+      .due(this.#missed(), Number(seconds) * 1000, nowMs, () => this.#witness.isUndivided())
       .filter(([{ id }]) => !this.#failedMs.has(id));
     this.#isWriting = true;
     void this.#writeAll(due.slice(0, HOSTS_AT_ONCE_MAX)).finally(() => (this.#isWriting = false));
@@ -83,7 +83,7 @@ export class AutoRemoval {
   async #writeAll(due: readonly [Missed, AbsenceRecord][]): Promise<void> {
     for (const [host, record] of due) {
       await this.#write(host, record).catch((err: unknown) => {
-        this.#failedMs.set(host.id, systemNow().monotonicMs);
+        this.#failedMs.set(host.id, this.#daemon.now().monotonicMs);
         this.#daemon.log.warn({ err, worker: host.worker }, "cannot remove a worker that has stayed away");
       });
     }
@@ -95,7 +95,7 @@ export class AutoRemoval {
     const leftovers = next.droppedIn === record?.droppedIn ? [] : await this.#dropRows(host);
     await writeRows(this.#daemon, [
       ...nodes.map((node) =>
-        store.orders.ordering(worker, `absence/${node}`, systemNow().wallMs, JSON.stringify(next)),
+        store.orders.ordering(worker, `absence/${node}`, this.#daemon.now().wallMs, JSON.stringify(next)),
       ),
       ...(next.isRemoved === true ? nodes.flatMap((node) => store.members.eviction(node) ?? []) : []),
       ...leftovers,
@@ -106,10 +106,15 @@ export class AutoRemoval {
   }
 
   /** Returns the writes that forget its registrars, unless another host of its name may need them. */
-  async #dropRows({ id, worker }: Missed): Promise<RowWrite[]> {
+  async #dropRows({ nodes, worker }: Missed): Promise<RowWrite[]> {
     const { store, log, events } = this.#daemon;
-    const all = store.workerRows.of(worker);
-    const rows = all.filter(({ nodes }) => nodes.join() === id);
+    const [all, orders] = [store.workerRows.of(worker), store.orders.of(worker)];
+    // A row that another worker wrote goes with the last of the hosts that it may be meant for.
+    const isOver = (node: string): boolean =>
+      nodes.includes(node) || removedNodes(orders).includes(node) || absenceOf(orders, node)?.droppedIn !== undefined;
+    const rows = all.filter(
+      ({ claimants }) => claimants.some((node) => nodes.includes(node)) && claimants.every(isOver),
+    );
     for (const some of inTransactions(rows)) await writeRows(this.#daemon, store.droppedRows.dropping(worker, some));
     if (rows.length > 0) {
       log.info({ worker, rows: rows.length }, "dropped the rows of a worker that has stayed away");

@@ -1,5 +1,4 @@
 /** What can be wrong with workers and registrars, for `patina status`, the page and the alerts. */
-import type { Daemon } from "@patina/daemon";
 import {
   absenceOf,
   isSilent,
@@ -11,7 +10,7 @@ import {
   WHOLE_REGION,
 } from "@patina/endpoints";
 import { MEMBERS_TABLE_NAME } from "@patina/store";
-import { monotonicMs, systemNow } from "@patina/system";
+import type { HostAgent } from "../machines/host-agent.js";
 import type { LifeCycle } from "./life-cycle.js";
 import type { Vouching } from "../machines/vouching.js";
 import { withMachines } from "./worker-rows.js";
@@ -26,13 +25,15 @@ const NAMED_MAX = 5;
 const PROBLEMS_NAMED_MAX = 2;
 /** A host has gone down after this time, or has booted and resumed. */
 const SHUTDOWN_MS_MAX = 180_000;
+/** A script that re-images a drained host has resumed it after this time. */
+const INHERITED_MS_MAX = 3_600_000;
 /** A table without an index on its worker column is read whole. */
 const READ_EVERY_MS = 30_000;
 
-export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouching, lifeCycle: LifeCycle): void {
+export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouching, lifeCycle: LifeCycle): void {
   const { store, nodeId } = daemon;
   const { worker: self } = store.owners.self;
-  const startedMs = systemNow().wallMs;
+  const startedMs = daemon.now().wallMs;
   const resume = `patina workers resume ${shellWord(self)}`;
   const region = store.cluster.name;
   const [renamed, abandoned] = [new WithMachines(daemon, vouching), new WithMachines(daemon, vouching)];
@@ -74,7 +75,7 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
   watchHidden(daemon, workers, vouching, lifeCycle);
   daemon.watchFault("unfinished-shutdown", () => {
     const sinceMs = Math.max(startedMs, store.orders.of(self).shutdown?.atMs ?? Infinity);
-    return systemNow().wallMs - sinceMs < SHUTDOWN_MS_MAX
+    return daemon.now().wallMs - sinceMs < SHUTDOWN_MS_MAX
       ? undefined
       : `this worker drained itself for a shutdown, and still runs without traffic: ${resume}`;
   });
@@ -87,21 +88,28 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
 }
 
 /** What each agent reports about the other hosts with its worker's name, and about its own rows. */
-export function watchOwnHost(daemon: Daemon, vouching: Vouching, ownName: OwnName, ownReturn: OwnReturn): void {
+export function watchOwnHost(daemon: HostAgent, vouching: Vouching, ownName: OwnName, ownReturn: OwnReturn): void {
   const { worker } = daemon.store.owners.self;
   const name = shellWord(worker);
   daemon.watchFault("duplicate-worker", () => {
-    const { refusal, runningNamesakes: others } = ownName;
-    if (refusal !== undefined) return refusal.message === REPLACED ? undefined : `${refusal.message}. ${refusal.hint}`;
+    const { dispute, runningNamesakes: others } = ownName;
+    if (dispute !== undefined) return dispute.message === REPLACED ? undefined : `${dispute.message}. ${dispute.hint}`;
     return others.length === 0
       ? undefined
       : `node ${named(others, " and ")} also runs with the name ${name}. Stop one host, or give its worker another name`;
   });
   daemon.watchFault("waiting-machines", () => {
     const ids = vouching.formerHosts.waiting(worker).flatMap(({ id, isAutoRemoved }) => (isAutoRemoved ? [] : id));
-    return ids.length === 0 || ownName.refusal !== undefined
+    return ids.length === 0 || ownName.dispute !== undefined
       ? undefined
       : `machines of a former host with this worker's name get no traffic: ${named(ids, ", ")}. If they run here, write them again, or run \`patina workers resume ${name} --adopt\`. If not: patina workers remove ${name} --former`;
+  });
+  daemon.watchFault("inherited-drain", () => {
+    const { drain, [`tenure/${daemon.nodeId}` as const]: tenure } = daemon.store.orders.of(worker);
+    const isInherited = drain !== undefined && tenure !== undefined && drain.atMs < tenure.atMs;
+    return isInherited && daemon.now().wallMs - tenure.atMs > INHERITED_MS_MAX
+      ? `the name ${name} was drained before this host got it, so its machines get no traffic. To end that: patina workers resume ${name}. To keep it so, drain it again`
+      : undefined;
   });
   daemon.watchFault(
     "dropped-rows",
@@ -115,7 +123,7 @@ export function watchOwnHost(daemon: Daemon, vouching: Vouching, ownName: OwnNam
  * `status` names a dead worker until the region evicts it. Nobody has confirmed that its host is gone, though: it may only be cut off. So
  * this finding takes over at that very moment.
  */
-function watchHidden(daemon: Daemon, workers: Workers, vouching: Vouching, lifeCycle: LifeCycle): void {
+function watchHidden(daemon: HostAgent, workers: Workers, vouching: Vouching, lifeCycle: LifeCycle): void {
   const { members } = daemon.store;
   const hidden = new WithMachines(daemon, vouching);
   const isGuessed = (worker: string): boolean =>
@@ -141,7 +149,7 @@ function shellWord(name: string): string {
   return /^[\w.:-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
 }
 
-function silentRegistrars({ store }: Daemon): string | undefined {
+function silentRegistrars({ store }: HostAgent): string | undefined {
   const { worker } = store.owners.self;
   const silent = store.registrars
     .of(worker)
@@ -152,12 +160,10 @@ function silentRegistrars({ store }: Daemon): string | undefined {
 }
 
 /** One agent reports each for its region. Until the lapse that is the holder, since the agent in charge may be of 0.2.0. */
-function silentClusters({ store }: Daemon, workers: Workers, lifeCycle: LifeCycle): string | undefined {
+function silentClusters({ store }: HostAgent, workers: Workers, lifeCycle: LifeCycle): string | undefined {
   const leases = store.registrars.of(NO_WORKER);
   const isOwn = ({ isLapsed, boot: holder }: RegistrarState): boolean =>
-    !isLapsed && workers.agentsOf(holder).some(({ state }) => state === "alive")
-      ? holder === store.owners.self.worker
-      : lifeCycle.isInCharge;
+    !isLapsed && workers.heardOf(holder).length > 0 ? holder === store.owners.self.worker : lifeCycle.isInCharge;
   const running = leases.flatMap((it) => (isSilent(it) ? [] : rowPrefix(NO_WORKER, it.source)));
   const silent = leases
     .filter((it) => isSilent(it) && isOwn(it))
@@ -179,11 +185,11 @@ export function named(names: readonly string[], separator: string, max = NAMED_M
 
 /** Finds out which workers have machines: when the workers or their orders change, and otherwise now and then. */
 class WithMachines {
-  readonly #store: Daemon["store"];
+  readonly #daemon: HostAgent;
   #last: { readonly atMs: number; readonly found: readonly string[] } | undefined;
 
-  constructor({ store }: Daemon, vouching: Vouching) {
-    this.#store = store;
+  constructor(daemon: HostAgent, vouching: Vouching) {
+    this.#daemon = daemon;
     vouching.onChanged(() => this.forget());
   }
 
@@ -192,9 +198,9 @@ class WithMachines {
   }
 
   among(workers: () => readonly string[]): readonly string[] {
-    const nowMs = monotonicMs();
+    const nowMs = this.#daemon.now().monotonicMs;
     if (this.#last === undefined || nowMs - this.#last.atMs >= READ_EVERY_MS)
-      this.#last = { atMs: nowMs, found: withMachines(this.#store, workers()) };
+      this.#last = { atMs: nowMs, found: withMachines(this.#daemon.store, workers()) };
     return this.#last.found;
   }
 }

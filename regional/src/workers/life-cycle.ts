@@ -1,9 +1,8 @@
 /** Drains, resumes and removes workers. Each order is one replicated write, which any agent of the region can make. */
 import { AppError, type RowWrite } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
 import { type OrderKind, removedNodes } from "@patina/endpoints";
 import { deletionOf, type WorkerRow } from "@patina/store";
-import { systemNow } from "@patina/system";
+import type { HostAgent } from "../machines/host-agent.js";
 import type { Vouching } from "../machines/vouching.js";
 import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
@@ -15,11 +14,11 @@ export interface Removed {
 }
 
 export class LifeCycle {
-  readonly #daemon: Daemon;
+  readonly #daemon: HostAgent;
   readonly #workers: Workers;
   readonly #vouching: Vouching;
 
-  constructor(daemon: Daemon, workers: Workers, vouching: Vouching) {
+  constructor(daemon: HostAgent, workers: Workers, vouching: Vouching) {
     this.#daemon = daemon;
     this.#workers = workers;
     this.#vouching = vouching;
@@ -43,7 +42,9 @@ export class LifeCycle {
   }
 
   async order(worker: string, kind: OrderKind, detail?: string): Promise<void> {
-    await writeRows(this.#daemon, [this.#daemon.store.orders.ordering(worker, kind, systemNow().wallMs, detail)]);
+    await writeRows(this.#daemon, [
+      this.#daemon.store.orders.ordering(worker, kind, this.#daemon.now().wallMs, detail),
+    ]);
   }
 
   async lift(worker: string, kinds: readonly OrderKind[]): Promise<void> {
@@ -62,15 +63,31 @@ export class LifeCycle {
     await this.lift(worker, ["drain", "shutdown", ...this.#inForce(worker, "transfer"), ...removal, ...absences]);
   }
 
-  /** Without their tenures, all hosts that have had the name count as one. Throws `bad-request` while two of them run. */
-  async adopt(worker: string): Promise<void> {
-    if (this.#running(worker).length > 1) {
+  /**
+   * Writes former hosts' rows again, which makes them this host's. Only the owner may write a row, so another agent returns the node
+   * that has to do it. Throws `bad-request` while two hosts run, or none.
+   */
+  async adopt(worker: string): Promise<string | undefined> {
+    const { store, nodeId } = this.#daemon;
+    const [holder, ...others] = this.#running(worker);
+    if (others.length > 0) {
       throw new AppError("bad-request", `several hosts run with the name ${worker}`, {
         hint: "Stop all but one, or give them other names.",
       });
     }
-    // A removed host that returns would otherwise delete the rows of all of them.
-    await this.lift(worker, [...this.#inForce(worker, "tenure/"), ...this.#inForce(worker, "clearing/")]);
+    if (holder !== undefined && holder !== nodeId) return holder;
+    const rows = this.#vouching.formerHosts.adoptable(worker);
+    if (holder === undefined && rows.length > 0) {
+      throw new AppError("bad-request", `no agent of worker ${worker} runs, and only that can adopt its machines`, {
+        hint: "Start it, and run this again.",
+      });
+    }
+    for (const some of inTransactions(rows))
+      await writeRows(
+        this.#daemon,
+        some.flatMap((row) => store.workerRows.rewriting(row) ?? []),
+      );
+    return undefined;
   }
 
   /** Evicts the worker's agents and deletes its rows. Throws `bad-request` while its agent runs. */
@@ -81,7 +98,7 @@ export class LifeCycle {
         hint: `Run \`patina workers drain ${worker} --wait\`, and stop the host or its agent. Then remove it. For former hosts of this name, add --former.`,
       });
     }
-    return this.#remove(worker, this.#workers.nodesOf(worker), store.workerRows.of(worker), systemNow().wallMs, [
+    return this.#remove(worker, this.#workers.nodesOf(worker), store.workerRows.of(worker), this.#daemon.now().wallMs, [
       ...this.#liftings(worker, ["drain", "shutdown", ...this.#inForce(worker, "transfer")]),
       ...store.registrars.of(worker).map(({ source }) => store.registrars.forgetting(worker, source)),
     ]);
@@ -125,7 +142,7 @@ export class LifeCycle {
     const [first = [], ...rest] = inTransactions(rows.map(deletionOf));
     await writeRows(this.#daemon, [
       orders.ordering(worker, "removal", atMs, [...new Set([...removedNodes(orders.of(worker)), ...nodes])].join()),
-      ...nodes.map((node) => orders.ordering(worker, `clearing/${node}`, systemNow().wallMs)),
+      ...nodes.map((node) => orders.ordering(worker, `clearing/${node}`, this.#daemon.now().wallMs)),
       ...more,
       ...evictions,
       ...first,
@@ -136,7 +153,7 @@ export class LifeCycle {
 
   #running(worker: string): string[] {
     this.#workers.look();
-    return this.#workers.agentsOf(worker).flatMap(({ node, state }) => (state === "alive" ? node : []));
+    return this.#workers.heardOf(worker);
   }
 
   #inForce(worker: string, prefix: OrderKind): OrderKind[] {
@@ -146,6 +163,6 @@ export class LifeCycle {
   }
 
   #liftings(worker: string, kinds: readonly OrderKind[]): RowWrite[] {
-    return kinds.map((kind) => this.#daemon.store.orders.lifting(worker, kind, systemNow().wallMs));
+    return kinds.map((kind) => this.#daemon.store.orders.lifting(worker, kind, this.#daemon.now().wallMs));
   }
 }

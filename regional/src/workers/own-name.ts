@@ -1,54 +1,64 @@
 /** Gives this agent its worker's name in the region's records, and keeps it from acting for that name while an older host has it. */
 import { AppError, hlcToMs, type RowWrite, type Write, witnessedMsOf } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
-import { areAutoRemoved, holderAt, removedNodes, withTakeover } from "@patina/endpoints";
-import { systemNow } from "@patina/system";
+import { holderAt, HOST_STATES, withTakeover } from "@patina/endpoints";
+import type { HostAgent } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
 import { writeRows } from "./write-rows.js";
 
 export const REPLACED = "this worker was removed, and a new host has its name, so this agent takes no writes";
 export const RENAME = "Stop this host, or give its worker another name.";
 
-type Inputs = Pick<Daemon, "store" | "nodeId" | "write" | "credentials" | "hasSynced"> & {
-  readonly log: Pick<Daemon["log"], "debug">;
-};
+type Inputs = Pick<HostAgent, "store" | "nodeId" | "now" | "write" | "hasSynced" | "log">;
 
 export class OwnName {
   readonly #daemon: Inputs;
   readonly #workers: Workers;
   readonly #worker: string;
+  /** The region did not know this node when its agent started. */
+  readonly #isNew: boolean;
   #isWriting = false;
-  #hasTriedNaming = false;
+  /** Once this is true, nothing that happens to the name makes the agent unready. */
+  #hasSettled = false;
 
   constructor(daemon: Inputs, workers: Workers) {
+    const { store, nodeId } = daemon;
     this.#daemon = daemon;
     this.#workers = workers;
-    this.#worker = daemon.store.owners.self.worker;
+    this.#worker = store.owners.self.worker;
+    this.#isNew = !store.workers.all().has(nodeId) && store.orders.of(this.#worker)[`tenure/${nodeId}`] === undefined;
   }
 
   /** The other nodes with this name whose agents run. */
   get runningNamesakes(): string[] {
-    const { nodeId } = this.#daemon;
-    return this.#workers
-      .agentsOf(this.#worker)
-      .flatMap(({ node, state }) => (node !== nodeId && state === "alive" ? node : []));
+    return this.#workers.heardOf(this.#worker).filter((node) => node !== this.#daemon.nodeId);
   }
 
   /**
-   * A script that drains or removes a worker right after `/readyz` must find its name. Only the first attempt is awaited, so an
-   * agent that cannot write becomes ready all the same.
+   * A scheduler writes, and a script drains, as soon as `/readyz` allows. So the name has to be recorded first, and a new agent has to hold
+   * it. An agent that cannot write becomes ready all the same.
    */
   get unreadyReasons(): string[] {
-    const { store, nodeId, hasSynced } = this.#daemon;
-    if (this.#hasTriedNaming || !hasSynced) return [];
-    this.#hasTriedNaming = store.workers.naming(nodeId, this.#worker).length === 0;
-    return this.#hasTriedNaming ? [] : [`this agent is recording its worker's name, ${this.#worker}`];
+    const { store, hasSynced } = this.#daemon;
+    if (this.#hasSettled || !hasSynced) return [];
+    const isRecording = this.#isUnnamed || (this.#isNew && (this.#isWriting || this.#due().length > 0));
+    const reason = (this.#isNew ? this.dispute?.message : undefined) ?? (isRecording ? this.#recording : undefined);
+    this.#hasSettled = reason === undefined || store.refusesWrites;
+    return this.#hasSettled || reason === undefined ? [] : [reason];
   }
 
   /** Why this agent may not act for its worker; undefined if the name is its own. */
   get refusal(): AppError | undefined {
+    const { store, nodeId } = this.#daemon;
+    if (HOST_STATES[this.#workers.stateOf(nodeId)].writes && !this.#workers.isReplaced) return undefined;
+    // The disk's own refusal says more.
+    if (store.refusesWrites) return this.dispute;
+    return this.dispute ?? new AppError("not-ready", this.#recording, { hint: "Try again in a moment." });
+  }
+
+  /** Set while another host has the name. */
+  get dispute(): AppError | undefined {
     if (this.#workers.isReplaced) return new AppError("not-owner", REPLACED, { hint: RENAME });
-    const elder = this.#elders().find((node) => this.#workers.isUp(node));
+    const elder = this.#workers.elderHolder;
     if (elder === undefined) return undefined;
     const taken = `the worker's name ${this.#worker} belongs to an older host, node ${elder}, so this agent takes no writes`;
     if (this.runningNamesakes.includes(elder)) return new AppError("not-owner", taken, { hint: RENAME });
@@ -70,29 +80,24 @@ export class OwnName {
   /** Call it every second, and after news of workers. Its writes fail until the agent accepts any. */
   tick(): void {
     const rows = this.#isWriting ? [] : this.#due();
-    if (rows.length === 0) return;
+    // An agent that nobody asks still counts as having been ready.
+    if (rows.length === 0) return void this.unreadyReasons;
     this.#isWriting = true;
     void writeRows(this.#daemon, rows)
-      .catch((err: unknown) => this.#daemon.log.debug({ err }, "cannot name this agent's worker yet"))
-      .finally(() => ([this.#isWriting, this.#hasTriedNaming] = [false, true]));
+      .then(() => this.#workers.look())
+      .catch((err: unknown) => {
+        this.#hasSettled = true;
+        this.#daemon.log.debug({ err }, "cannot name this agent's worker yet");
+      })
+      .finally(() => (this.#isWriting = false));
   }
 
-  #elders(): string[] {
-    const { store, nodeId } = this.#daemon;
-    if (store.workers.nodesNamed(this.#worker).every((node) => node === nodeId)) return [];
-    const hosts = store.workerRows.hosts(this.#worker);
-    const own = hosts.findIndex(({ nodes }) => nodes.includes(nodeId));
-    const older = own === -1 ? hosts.filter(() => this.#isDistinct()) : hosts.slice(0, own);
-    const removed = removedNodes(store.orders.of(this.#worker));
-    return older.flatMap(({ nodes }) => nodes).filter((node) => !removed.includes(node));
+  get #isUnnamed(): boolean {
+    return this.#daemon.store.workers.all().get(this.#daemon.nodeId) !== this.#worker;
   }
 
-  /** A host without a certificate gets a new node id with each new disk. So it counts as the former host, unless that was removed. */
-  #isDistinct(): boolean {
-    const { store, credentials } = this.#daemon;
-    const [orders, former] = [store.orders.of(this.#worker), store.workers.nodesNamed(this.#worker)];
-    const isRemoved = (node: string): boolean => removedNodes(orders).includes(node) || areAutoRemoved(orders, [node]);
-    return credentials !== undefined || (former.length > 0 && former.every(isRemoved));
+  get #recording(): string {
+    return `this agent is recording its worker's name, ${this.#worker}`;
   }
 
   #due(): RowWrite[] {
@@ -100,19 +105,20 @@ export class OwnName {
     const [worker, kind] = [this.#worker, `tenure/${nodeId}`] as const;
     const tenure = store.orders.of(worker)[kind];
     // Later than every row that is here, whatever this host's clock says.
-    const nowMs = Math.max(Math.floor(witnessedMsOf(systemNow())), hlcToMs(store.highWater()) + 1);
+    const nowMs = Math.max(Math.floor(witnessedMsOf(this.#daemon.now())), hlcToMs(store.highWater()) + 1);
     const naming = store.workers.naming(nodeId, worker);
     if (naming.length > 0) {
       // A host that has lost its disk would otherwise record itself as new.
       if (!this.#daemon.hasSynced) return [];
       // A rollback may take the name back, and keeps the tenure.
-      const isNew = (tenure === undefined || store.workers.all().has(nodeId)) && this.#isDistinct();
+      const isNew = (tenure === undefined || store.workers.all().has(nodeId)) && this.#workers.isDistinct;
       return isNew ? [...naming, store.orders.ordering(worker, kind, nowMs)] : naming;
     }
     const hosts = store.workerRows.hosts(worker);
     const own = hosts.find(({ nodes }) => nodes.includes(nodeId));
-    if (own === undefined || hosts.length === 1 || this.#workers.isReplaced) return [];
-    const isTakingOver = this.refusal === undefined && holderAt(hosts, Infinity) !== own && this.#isFirstToRun();
+    // Two removed hosts of one name would take it from each other without end.
+    if (own === undefined || hosts.length === 1 || this.#workers.stateOf(nodeId) === "removed") return [];
+    const isTakingOver = holderAt(hosts, Infinity) !== own && this.#isFirstToRun();
     return [
       ...this.#endingShutdownOf(
         hosts.flatMap((host) => (host === own ? [] : host.nodes)),
@@ -122,13 +128,17 @@ export class OwnName {
     ];
   }
 
-  /** Two hosts that reach the region, but not each other, would otherwise take the name back and forth. */
+  /** It does not wait for an elder's restart, since a row that is handed to this name meanwhile is meant for this host. */
   #isFirstToRun(): boolean {
-    const { store } = this.#daemon;
+    const [{ store }, { elders }] = [this.#daemon, this.#workers];
+    const mayRun = (node: string): boolean =>
+      this.runningNamesakes.includes(node) || this.#workers.stateOf(node) === "awaited";
+    if (elders.some(mayRun)) return false;
+    // Two hosts that reach the region, but not each other, would otherwise take the name back and forth.
     const isGone = (node: string): boolean =>
       store.members.departure(node) !== undefined || !store.members.roster().includes(node);
     const hasTakenOver = (store.orders.of(this.#worker)[`tenure/${this.#daemon.nodeId}`]?.detail ?? "") !== "";
-    return !hasTakenOver || this.#elders().every(isGone);
+    return !hasTakenOver || elders.every(isGone);
   }
 
   /** Another host of this name has shut down. Its drain must not hold for this one, and nobody has to wait for its agent's restart. */
@@ -140,7 +150,7 @@ export class OwnName {
     const gone = others.filter((node) => (shutdown.detail === "" ? shutdown.atMs < namedMs : node === shutdown.detail));
     if (gone.length === 0) return [];
     return [
-      orders.lifting(this.#worker, "shutdown", systemNow().wallMs),
+      orders.lifting(this.#worker, "shutdown", this.#daemon.now().wallMs),
       ...gone.flatMap((node) => members.eviction(node) ?? []),
     ];
   }

@@ -1,6 +1,5 @@
 /** Holds the leases of this worker's registrars and of the clusters' registrars that call here, and tells the region when one lapses, returns or reports something new. */
 import { AppError, type RowWrite } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
 import {
   ClusterLeases,
   clusterOfSource,
@@ -9,20 +8,21 @@ import {
   RegistrarLeases,
   type RegistrarReport,
 } from "@patina/endpoints";
-import { bootId, systemNow } from "@patina/system";
+import { bootId } from "@patina/system";
+import type { HostAgent } from "../machines/host-agent.js";
 import { writeRows } from "./write-rows.js";
 
 /** Every agent reads their leases each second. */
 const CLUSTERS_MAX = 256;
 
 export class OwnRegistrars {
-  readonly #daemon: Daemon;
+  readonly #daemon: HostAgent;
   readonly #leases = new RegistrarLeases(bootId() ?? "");
   readonly #clusters: ClusterLeases;
   readonly #holders: Holders;
   #writing: Promise<void> = Promise.resolve();
 
-  constructor(daemon: Daemon, holders: Holders) {
+  constructor(daemon: HostAgent, holders: Holders) {
     this.#daemon = daemon;
     this.#holders = holders;
     this.#clusters = new ClusterLeases(daemon.store.owners.self.worker);
@@ -74,7 +74,7 @@ export class OwnRegistrars {
     const { worker } = owners.self;
     // An agent that has not caught up may see a lease that has moved on long ago.
     const ofClusters = this.#daemon.hasSynced
-      ? this.#clusters.due(registrars.of(NO_WORKER), this.#holders, systemNow().wallMs)
+      ? this.#clusters.due(registrars.of(NO_WORKER), this.#holders, this.#daemon.now().wallMs)
       : [];
     return [
       ...this.#leases.due(registrars.of(worker)).map((state) => registrars.writing(worker, state)),

@@ -1,9 +1,9 @@
 /** What an agent does about the region's decisions in its absence: it refutes a guess, and obeys an operator's removal. */
 import { asAppError, messageOf } from "@patina/base";
-import { type Daemon, PATINA } from "@patina/daemon";
+import { PATINA } from "@patina/daemon";
 import { absenceOf, removedNodes } from "@patina/endpoints";
 import { deletionOf, ORDERS, type Rescue } from "@patina/store";
-import { systemNow } from "@patina/system";
+import type { HostAgent } from "../machines/host-agent.js";
 import { inTransactions, writeRows } from "./write-rows.js";
 
 /** Each is a write of its own, so that a refused row holds up no other. */
@@ -12,13 +12,13 @@ const RESCUES_AT_ONCE_MAX = 200;
 const GATHER_MS = 20;
 
 export class OwnReturn {
-  readonly #daemon: Daemon;
+  readonly #daemon: HostAgent;
   #isDue = true;
   #isWorking = false;
   /** Why dropped rows of this worker could not be written again at the last try. */
   failure: string | undefined;
 
-  constructor(daemon: Daemon) {
+  constructor(daemon: HostAgent) {
     this.#daemon = daemon;
     daemon.onEvent((event) => {
       if (
@@ -52,7 +52,7 @@ export class OwnReturn {
       const isRemoved = removedNodes(store.orders.of(worker)).includes(nodeId);
       const rows = store.workerRows.of(worker).filter(({ nodes }) => isRemoved && nodes.includes(nodeId));
       for (const some of inTransactions(rows)) await writeRows(this.#daemon, some.map(deletionOf));
-      await writeRows(this.#daemon, [store.orders.lifting(worker, `clearing/${nodeId}`, systemNow().wallMs)]);
+      await writeRows(this.#daemon, [store.orders.lifting(worker, `clearing/${nodeId}`, this.#daemon.now().wallMs)]);
       if (rows.length > 0) {
         log.warn({ rows: rows.length }, "deleted this worker's rows, since an operator has removed it");
         await events.done(
@@ -64,7 +64,7 @@ export class OwnReturn {
     }
     const absence = absenceOf(store.orders.of(worker), nodeId);
     if (absence === undefined) return;
-    await writeRows(this.#daemon, [store.orders.lifting(worker, `absence/${nodeId}`, systemNow().wallMs)]);
+    await writeRows(this.#daemon, [store.orders.lifting(worker, `absence/${nodeId}`, this.#daemon.now().wallMs)]);
     if (absence.isRemoved === true)
       await events.done(PATINA, { action: "resume", subject: worker }, "it has returned after its automatic removal");
   }

@@ -1,5 +1,5 @@
 /** The routes of a worker's life cycle, of a region's drain, and of registrars' leases. */
-import { bodyOf, leaseOf, serve } from "@patina/api";
+import { bodyOf, leaseOf, PatinaClient, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, DRAIN_WAIT_MS_MAX, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -61,7 +61,7 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   serve(app, API.drainWorker, async (c) => drain(c, parts, named(c), "drain", workerState));
   serve(app, API.awaitTransfer, async (c) => change(c, "transfer", async (worker) => lifeCycle.awaitTransfer(worker)));
   serve(app, API.resumeWorker, async (c) => change(c, "resume", async (worker) => lifeCycle.resume(worker)));
-  serve(app, API.adoptMachines, async (c) => change(c, "adopt", async (worker) => lifeCycle.adopt(worker)));
+  serve(app, API.adoptMachines, async (c) => change(c, "adopt", async (worker) => adopt(parts, worker)));
   serve(app, API.removeWorker, async (c) => remove(c, "", async (worker) => lifeCycle.remove(worker)));
   serve(app, API.removeFormerHosts, async (c) =>
     remove(c, "former hosts of ", async (worker) => lifeCycle.removeFormer(worker)),
@@ -87,6 +87,12 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     await registrars.forget(valid(source, c.req.param("source"), "source"));
     return { worker: self };
   });
+}
+
+async function adopt({ daemon, workers }: WorkerRouteParts, worker: string): Promise<void> {
+  const holder = await workers.lifeCycle.adopt(worker);
+  const api = daemon.members().find(({ nodeId }) => nodeId === holder)?.meta.api;
+  if (api !== undefined) await new PatinaClient(api).call(API.adoptMachines, { path: { name: worker } });
 }
 
 function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
@@ -156,13 +162,14 @@ function workerState(
   worker: string,
 ): WorkerState {
   const states = workers.agentsOf(worker).map(({ state }) => state);
-  const isRunning = states.includes("alive") || states.includes("suspect");
+  const isRunning = workers.heardOf(worker).length > 0;
   const isDown = workers.down.has(worker);
   const away = workers.down.get(worker)?.state ?? (states.includes("left") ? "left" : "unheard");
   return {
     region: store.cluster.name,
     worker,
     agent: states.length === 0 ? "none" : isRunning ? "running" : away,
+    hosts: workers.nodesOf(worker).map((node) => ({ node, state: workers.stateOf(node) })),
     drained: vouching.orderFor(worker) !== undefined || vouching.isAutoRemoved(worker),
     out: vouching.barOf(worker) ?? (vouching.isRegionDrained ? "region-drained" : isDown ? "down" : null),
     registrars: Object.fromEntries(

@@ -1,6 +1,5 @@
 /** Assembles what an agent knows and does about the workers of its region. */
-import type { Daemon } from "@patina/daemon";
-import { everySeconds, type Stop } from "@patina/system";
+import type { HostAgent, SilentNodes, Witness } from "../machines/host-agent.js";
 import { AutoRemoval } from "./auto-removal.js";
 import { watchOwnHost, watchWorkers } from "./findings.js";
 import { LifeCycle } from "./life-cycle.js";
@@ -10,6 +9,12 @@ import { OwnRegistrars } from "./own-registrars.js";
 import { Vouching } from "../machines/vouching.js";
 import { Workers } from "../machines/workers.js";
 
+export interface WorkerOptions {
+  readonly addressColumn: string;
+  readonly witness: Witness;
+  readonly silent: SilentNodes;
+}
+
 export class WorkerParts {
   readonly workers: Workers;
   readonly vouching: Vouching;
@@ -18,19 +23,18 @@ export class WorkerParts {
   readonly ownName: OwnName;
   readonly #ownReturn: OwnReturn;
   readonly #autoRemoval: AutoRemoval;
-  #stopTicking: Stop | undefined;
 
-  constructor(daemon: Daemon, addressColumn: string, isUndivided: () => boolean) {
-    this.workers = new Workers(daemon);
+  constructor(daemon: HostAgent, { addressColumn, witness, silent }: WorkerOptions) {
+    this.workers = new Workers(daemon, witness, silent);
     this.vouching = new Vouching(daemon, this.workers, addressColumn);
     this.lifeCycle = new LifeCycle(daemon, this.workers, this.vouching);
     this.registrars = new OwnRegistrars(daemon, {
-      isUp: (worker) => this.workers.agentsOf(worker).some(({ state }) => state === "alive" || state === "suspect"),
+      isUp: (worker) => this.workers.heardOf(worker).length > 0,
       isInCharge: () => this.lifeCycle.isInCharge,
     });
     this.ownName = new OwnName(daemon, this.workers);
     this.#ownReturn = new OwnReturn(daemon);
-    this.#autoRemoval = new AutoRemoval(daemon, this.workers, isUndivided);
+    this.#autoRemoval = new AutoRemoval(daemon, this.workers, witness);
     this.vouching.onChanged(() => queueMicrotask(() => this.ownName.tick()));
     daemon.onEvent(({ kind }) => {
       if (kind === "synced") queueMicrotask(() => this.ownName.tick());
@@ -46,16 +50,14 @@ export class WorkerParts {
     this.workers.start();
     this.ownName.tick();
     this.registrars.tick();
-    this.#stopTicking = everySeconds(1, () => {
-      this.workers.tick();
-      this.registrars.tick();
-      this.ownName.tick();
-      this.#ownReturn.tick();
-      this.#autoRemoval.tick(() => this.lifeCycle.isInCharge);
-    });
   }
 
-  stop(): void {
-    this.#stopTicking?.();
+  /** Call it every second. */
+  tick(): void {
+    this.workers.tick();
+    this.registrars.tick();
+    this.ownName.tick();
+    this.#ownReturn.tick();
+    this.#autoRemoval.tick(() => this.lifeCycle.isInCharge);
   }
 }

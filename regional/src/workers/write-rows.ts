@@ -1,11 +1,11 @@
 /** The engine's own writes about workers. */
 import type { RowWrite } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
+import type { HostAgent } from "../machines/host-agent.js";
 
 /** Rows of one transaction. A worker with more is out of all lists after the first one. */
 const DELETED_MAX = 5000;
 
-export async function writeRows(daemon: Pick<Daemon, "write">, rows: readonly RowWrite[]): Promise<void> {
+export async function writeRows(daemon: Pick<HostAgent, "write">, rows: readonly RowWrite[]): Promise<void> {
   const outcome = rows.length === 0 ? undefined : await daemon.write({ kind: "rows", rows });
   if (outcome?.ok === false) throw outcome.error;
 }

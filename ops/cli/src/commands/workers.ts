@@ -48,7 +48,7 @@ export function addWorkers(program: Command): void {
   withWait(orSelf(add("drain", "take a worker's machines out of all lists"))).action(drain);
   orSelf(add("resume", "give a drained or removed worker traffic again"))
     .addOption(
-      new Option("--adopt", "only let it vouch for the machines of former hosts with its name").conflicts("self"),
+      new Option("--adopt", "only let it take over the machines of the former host with its name").conflicts("self"),
     )
     .action(resume);
   addRemove(add("remove", "end a worker or a router: evict it, delete its rows, and with --revoke shut it out"));

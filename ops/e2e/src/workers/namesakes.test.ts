@@ -19,10 +19,19 @@ beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2 });
   [router, elder] = [fleet.host("global-1"), fleet.host(NAME)];
   for (const id of ALL) await put(elder, id);
-  newcomer = await fleet.add("iad", { settings: { worker: NAME } });
-  await untilJoined(fleet.hosts("iad"));
+  newcomer = await addWaiting();
 });
 afterAll(async () => fleet.stop());
+
+/** A new host is not ready while an older one has its name. */
+async function addWaiting(): Promise<Host> {
+  const host = await fleet.install("iad", { settings: { worker: NAME } });
+  host.launch();
+  await expect.poll(async () => JSON.stringify(await host.readiness()), SOON).toContain("belongs to an older host");
+  await untilJoined(fleet.hosts("iad"));
+  expect(await host.readiness()).toMatchObject({ ready: false });
+  return host;
+}
 
 async function put({ client }: Host, id: string): Promise<unknown> {
   const body = { id, app: "web", worker: NAME, state: "started", address: "127.9.0.1:80" };
@@ -96,8 +105,7 @@ test("a host's drain for its shutdown does not hold for the next one, and an ope
 });
 
 test("an operator lets a new host adopt the machines", async () => {
-  await fleet.add("iad", { settings: { worker: NAME } });
-  await untilJoined(fleet.hosts("iad"));
+  await addWaiting();
   await fleet.remove(newcomer, "kill");
   await expectPassing(router, []);
   await outputOf(fleet.patina("workers", "resume", NAME, "--adopt"));

@@ -9,17 +9,19 @@ import { SIM_CLUSTER } from "../cluster.js";
 import { SIM_SCHEMA } from "./schema.js";
 import { SCRATCH_DIR } from "./scratch.js";
 
-let cached: Uint8Array | undefined;
+const bySchema = new Map<string, Uint8Array>();
 
-export function emptyDatabase(): Uint8Array {
-  return (cached ??= createDatabase());
+export function emptyDatabase(schemaSql = SIM_SCHEMA): Uint8Array {
+  const bytes = bySchema.get(schemaSql) ?? createDatabase(schemaSql);
+  bySchema.set(schemaSql, bytes);
+  return bytes;
 }
 
-function createDatabase(): Uint8Array {
+function createDatabase(schemaSql: string): Uint8Array {
   const dir = mkdtempSync(join(SCRATCH_DIR, "patina-sim-blank-"));
   const path = join(dir, "state.db");
   const nobody = { node: "0".repeat(32), newDbId: () => "0".repeat(16) };
-  new SqliteStore({ path, cluster: SIM_CLUSTER, ...nobody, schemaSql: SIM_SCHEMA }).close();
+  new SqliteStore({ path, cluster: SIM_CLUSTER, ...nobody, schemaSql }).close();
   const bytes = readFileSync(path);
   rmSync(dir, { recursive: true });
   return bytes;

@@ -268,13 +268,19 @@ export const tierRoutes = declare({
         heartbeatMs: z.number(),
         apps: z.int(),
         apis: strings().describe("Some of its agents, the publishing one first."),
-        solePublisherMs: z.int().optional().describe("For how long this router has heard only that publisher."),
+        solePublisherMs: z
+          .int()
+          .optional()
+          .describe("For how long this router has heard only that publisher, and most routers."),
         rival: z.string().optional().describe("An agent that takes turns with that publisher, as in a partition."),
         location: location().optional(),
         trusted: z.boolean().optional().describe("This router has the region's authority."),
         ...regionHealth(),
       });
-      return z.object({ regions: z.array(region) });
+      const roll = z
+        .object({ nodes: strings(), isWhole: z.boolean().describe("False just after the router's start.") })
+        .describe("For a worker: the agents of its region that have asked here in the last ten seconds.");
+      return z.object({ regions: z.array(region), roll: roll.optional() });
     }),
   },
   retireRegion: {

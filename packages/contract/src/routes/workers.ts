@@ -1,4 +1,5 @@
 /** Routes of a regional agent for its workers' life cycle, the region's drain, registrars' leases and moves. */
+import { HOST_STATES, type HostState } from "@patina/endpoints";
 import { z } from "zod";
 import { amount, flag, text } from "../parameters.js";
 import { declare } from "../route.js";
@@ -33,6 +34,10 @@ const workerFields = () => ({
   region: z.string(),
   worker: z.string(),
   agent: z.enum(["running", "dead", "left", "unheard", "none"]),
+  hosts: z
+    .array(z.object({ node: z.string(), state: z.enum(Object.keys(HOST_STATES) as HostState[]) }))
+    .optional()
+    .describe("Every host that has had this name, as this agent sees it."),
   drained: z.boolean(),
   out: z
     .enum([...bar().options, "region-drained", "down"])

@@ -79,6 +79,12 @@ const placedRegion = named("PlacedRegion", () =>
       .describe(
         "`lost`: not heard for 10 s. `returning`: heard again, for less than a minute. Both rank behind live regions.",
       ),
+    minority: z
+      .literal(true)
+      .optional()
+      .describe(
+        "Less than half of its agents is left. It keeps its rank although `contact` says `returning`, and spills.",
+      ),
     nearerThan: strings()
       .optional()
       .describe("Regions that rank before this one, although the router finds it nearer."),

@@ -53,6 +53,7 @@ export const FINDINGS = {
   "renamed-worker": "problem",
   "duplicate-worker": "problem",
   "waiting-machines": "problem",
+  "inherited-drain": "problem",
   "dropped-rows": "problem",
   "unfinished-shutdown": "problem",
   "hidden-machines": "problem",

@@ -12,11 +12,11 @@ import { quoteName } from "../sql/tokens.js";
 import { readMeta } from "../tables/layout.js";
 import { ORDERS } from "../tables/orders.js";
 import type { Workers } from "../tables/workers.js";
-import { deletionOf, type WorkerRow, type WorkerRows } from "./worker-rows.js";
+import { deletionOf, type WorkerRow, type WorkerRows, writableOf } from "./worker-rows.js";
 
 interface DropRecord {
   readonly hlc: Hlc;
-  /** The nodes of the host whose rows it has dropped. */
+  /** The nodes of the hosts whose rows it has dropped. */
   readonly nodes: string;
   readonly hashes: ReadonlySet<string>;
 }
@@ -47,12 +47,12 @@ export class DroppedRows {
     this.#names = names;
   }
 
-  /** One transaction, for rows of one host. Commit it before the next call. */
+  /** One transaction, for rows of one worker. Commit it before the next call. */
   dropping(worker: string, rows: readonly WorkerRow[]): RowWrite[] {
-    if (rows[0] === undefined) return [];
+    if (rows.length === 0) return [];
     const { self, origins } = this.#context;
     const kind = `dropped/${self}:${origins.holding(self).head}`;
-    const detail = `${rows[0].nodes.join()} ${rows.map(({ table, keyValues }) => hashKey(table, encodeKey(keyValues))).join("")}`;
+    const detail = `${[...new Set(rows.flatMap(({ claimants }) => claimants))].join()} ${rows.map(({ table, keyValues }) => hashKey(table, encodeKey(keyValues))).join("")}`;
     // It is no order in force, so agents do not keep it in memory.
     return [{ table: ORDERS.table, values: { worker, kind, active: 0n, detail } }, ...rows.map(deletionOf)];
   }
@@ -170,10 +170,8 @@ export class DroppedRows {
   }
 }
 
-function valuesOf({ table }: TableRows, { key, state }: KeptRow): RowWrite["values"] {
-  const names = [...table.key, ...table.values.map(({ name }) => name)];
-  const cells = [...decodeKey(key, key.length), ...decodeState(table, state, state.length).values];
-  return Object.fromEntries(names.flatMap((name, at) => (table.writable.has(name) ? [[name, cells[at] ?? null]] : [])));
+function valuesOf(rows: TableRows, { key, state }: KeptRow): RowWrite["values"] {
+  return writableOf(rows, decodeKey(key, key.length), decodeState(rows.table, state, state.length).values);
 }
 
 function hashKey(table: string, key: Uint8Array): string {

@@ -1,6 +1,6 @@
 /** A worker's rows, with the host that each came from: those of every table with owners, and of every table of apps with a column for the worker. */
 import { type Hlc, hlcToMs, originNode, type RowWrite, type SqlValue } from "@patina/base";
-import { hostOfRow, hostsOf, type NamedHost } from "@patina/endpoints";
+import { claimantsOfRow, hostOfRow, hostsOf, type NamedHost } from "@patina/endpoints";
 import type { StoreContext } from "../engine.js";
 import { encodeKey } from "../rows/row-codec.js";
 import type { Clock, StoredRow, TableRows } from "../rows/rows.js";
@@ -16,6 +16,8 @@ export interface WorkerRow {
   readonly hlc: Hlc;
   /** The nodes of the host that it came from; none if no agent has had the worker's name. */
   readonly nodes: readonly string[];
+  /** These, and for a row that another worker wrote, the nodes of all hosts that had got the name by then. */
+  readonly claimants: readonly string[];
 }
 
 export class WorkerRows {
@@ -45,9 +47,19 @@ export class WorkerRows {
       const rows = guard.read(() => plain.prepare(sql).raw().safeIntegers(true).all(worker));
       return (rows as [Hlc, bigint, ...SqlValue[]][]).map(([hlc, origin, ...keyValues]) => {
         const key = Object.fromEntries(columns.map((name, at) => [name, keyValues[at] ?? null]));
-        return { table, key, keyValues, hlc, nodes: this.#nodesOf(hosts, { hlc, origin: Number(origin) }) };
+        const writer = originNode(this.#context.origins.originOf(Number(origin)));
+        const claimants = claimantsOfRow(hosts, writer, hlcToMs(hlc)).flatMap(({ nodes }) => nodes);
+        return { table, key, keyValues, hlc, nodes: this.#nodesOf(hosts, { hlc, origin: Number(origin) }), claimants };
       });
     });
+  }
+
+  /** Writes a namesake's row as it is, which makes it this host's. A row that has changed since it was read stays. */
+  rewriting({ table, keyValues, hlc }: WorkerRow): RowWrite | undefined {
+    const rows = this.#context.engine.rows.get(table);
+    const row = this.#context.guard.read(() => rows?.read(keyValues, encodeKey(keyValues)));
+    if (rows === undefined || row === undefined) return undefined;
+    return { table, values: writableOf(rows, keyValues, row.values), unlessAfter: hlc };
   }
 
   /** Whether a row has this worker's name, and came from another host. A write of it counts even if no value changes. */
@@ -86,4 +98,17 @@ export class WorkerRows {
 /** It claims nothing, so its tombstone is forgotten like any other. A row that has changed since it was read stays. */
 export function deletionOf({ table, key, hlc }: WorkerRow): RowWrite {
   return { table, values: key, deleted: true, asOwner: true, unlessAfter: hlc };
+}
+
+/** A row's cells by column, without those that no write may name. */
+export function writableOf(
+  { table }: TableRows,
+  key: readonly SqlValue[],
+  values: readonly SqlValue[],
+): RowWrite["values"] {
+  const [names, cells] = [
+    [...table.key, ...table.values.map(({ name }) => name)],
+    [...key, ...values],
+  ];
+  return Object.fromEntries(names.flatMap((name, at) => (table.writable.has(name) ? [[name, cells[at] ?? null]] : [])));
 }

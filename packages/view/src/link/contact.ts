@@ -13,6 +13,7 @@ export class ContactWatch {
   #unheardSinceMs: number | undefined;
   #heardSinceMs: number | undefined;
   #wasEverHeard = false;
+  #isMinority = false;
 
   constructor(config: Pick<LinkConfig, "lostAfterMs" | "returnAfterMs">) {
     this.#config = config;
@@ -23,7 +24,13 @@ export class ContactWatch {
     return this.#verdict;
   }
 
-  heard(nowMs: number): void {
+  /** The region is live, but only a minority of its agents is left. */
+  get isMinority(): boolean {
+    return this.#isMinority && this.#verdict === undefined;
+  }
+
+  heard(nowMs: number, isMinority: boolean): void {
+    this.#isMinority = isMinority;
     this.#unheardSinceMs = undefined;
     this.#heardSinceMs ??= nowMs;
     // A region that answers for the first time has not flapped, so it need not prove itself.

@@ -97,6 +97,10 @@ export class Link<Part> {
     return this.#contact?.verdict;
   }
 
+  get isMinority(): boolean {
+    return this.#contact?.isMinority === true;
+  }
+
   /** Its agent has not caught up, and no other answers. */
   get isBehind(): boolean {
     return this.#primary?.isBehind === true;
@@ -381,13 +385,13 @@ export class Link<Part> {
     if (peer !== undefined) peer.failedMs = this.#options.clock.monotonicMs();
   }
 
-  /** Returns whether the verdict has changed. An agent that lacks its region's rows, or most of its members, does not speak for it. */
+  /** Returns whether the verdict has changed. */
   #judgeContact(): boolean {
-    const [before, primary, { clock, config }] = [this.contact, this.#primary, this.#options];
-    const isHeard = this.#failure === undefined && primary?.isBehind === false && primary.unreached === 0;
-    if (isHeard) this.#contact?.heard(clock.monotonicMs());
+    const [{ contact, isMinority }, primary, { clock, config }] = [this, this.#primary, this.#options];
+    if (this.#failure === undefined && primary?.speaksForRegion === true)
+      this.#contact?.heard(clock.monotonicMs(), primary.isWitnessed);
     else this.#contact?.unheard(clock.monotonicMs(), this.isSilent ? config.failAfterMs : 0);
-    return this.contact !== before;
+    return this.contact !== contact || this.isMinority !== isMinority;
   }
 
   #setPrimary(peer: Peer<Part> | undefined): void {

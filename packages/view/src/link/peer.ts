@@ -29,6 +29,7 @@ export class Peer<Part> {
   isLoading = false;
   /** As its last answer said. */
   unreached = 0;
+  isWitnessed = false;
   isStale = false;
   isUneven = false;
   barred: readonly string[] | undefined;
@@ -48,6 +49,11 @@ export class Peer<Part> {
   /** Of two agents that answer, a link prefers the one with fewer. Being unlisted decides only between agents without another flaw. */
   get flaws(): number {
     return this.unreached + Number(this.isStale) || Number(this.isUnlisted) / 2;
+  }
+
+  /** An agent does not if it lacks its region's rows, or cannot tell which members run. */
+  get speaksForRegion(): boolean {
+    return !this.isBehind && (this.unreached === 0 || this.isWitnessed);
   }
 
   /** How long its oldest open question has waited. */
@@ -105,9 +111,13 @@ export class Peer<Part> {
     return { sentMs, isTypical };
   }
 
-  noteStatus({ behind, unreached = 0, stale_ms: staleMs, uneven, barred }: AgentStatus, nowMs: number): void {
+  noteStatus(
+    { behind, unreached = 0, stale_ms: staleMs, uneven, barred, witnessed }: AgentStatus,
+    nowMs: number,
+  ): void {
     [this.isBehind, this.isStale, this.isUneven] = [behind === true, staleMs !== undefined, uneven === true];
     [this.unreached, this.barred] = [unreached, barred ?? this.barred];
+    this.isWitnessed = witnessed === true;
     this.flawedSinceMs = this.flaws === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
     // An agent with flaws goes to the end of the order, so that the next comparison is with another one.
     if (!this.isBehind) [this.#failures, this.failedMs] = [0, this.flaws === 0 ? -Infinity : nowMs];

@@ -72,6 +72,7 @@ export class RegionLinks {
       ...this.#options.map(),
       rttMs: (region) => this.#linked.get(region)?.link.rttMs,
       contactOf: (region) => this.#linked.get(region)?.link.contact,
+      isMinority: (region) => this.#linked.get(region)?.link.isMinority === true,
       isDoubted: (region) => this.#linked.get(region)?.link.isDoubted === true || this.unheard.all.includes(region),
       unheard: this.unheard.overdue,
     };

@@ -67,6 +67,7 @@ export interface RegionAgent extends Served {
   generation: number;
   isBehind: boolean;
   isCutOff?: boolean;
+  isWitnessed?: boolean;
   staleSinceMs?: number | undefined;
   isUneven?: boolean;
   barred?: readonly string[];
@@ -110,6 +111,7 @@ export class SmallFleet {
           barred: agent.barred,
           ...(agent.isBehind ? { behind: true as const } : {}),
           ...(agent.isCutOff === true ? { unreached: 1 } : {}),
+          ...(agent.isWitnessed === true ? { witnessed: true as const } : {}),
           ...(agent.staleSinceMs === undefined ? {} : { stale_ms: clock.monotonicMs() - agent.staleSinceMs }),
           ...(agent.isUneven === true ? { uneven: true as const } : {}),
         }),

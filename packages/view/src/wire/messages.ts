@@ -69,6 +69,8 @@ export interface AgentStatus {
    * hears less than half of its region.
    */
   readonly unreached?: number;
+  /** From a worker that hears less than half of its region: routers tell it which of the others run, so its lists hold. */
+  readonly witnessed?: true;
   /** From a worker whose copy as a whole may lack changes: it has all that are older than this. */
   readonly stale_ms?: number;
   /** From a worker: some member is late there, or stale, and that may be the one that publishes the region's apps. */

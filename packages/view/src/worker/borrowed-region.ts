@@ -63,6 +63,11 @@ export class BorrowedRegion {
     return this.#link?.mirror.machines ?? 0;
   }
 
+  /** A router reaches a current agent of the region. */
+  get isCurrent(): boolean {
+    return this.#link?.isCurrent === true;
+  }
+
   onChanged(listener: (app: string) => void): void {
     this.#listeners.add(listener);
   }

@@ -16,6 +16,8 @@ export interface OwnRegion {
   isFrozen?(): boolean;
   /** Since when this agent hears less than half of its region. */
   cutOffSinceMs?(): number | undefined;
+  /** It is cut off, but routers tell it which of the others run. */
+  isWitnessed?(): boolean;
   /** The listener is called with an app or name that may have changed, or with undefined for all. */
   onChanged(listener: (app: string | undefined) => void): void;
 }

@@ -4,6 +4,7 @@
  */
 import { type EndpointRules, withTrustedCopies } from "@patina/endpoints";
 import {
+  AS_MINORITY,
   isWhole,
   joinSpellings,
   type Location,
@@ -107,8 +108,21 @@ export class WorkerSource implements ViewSource {
     return this.link.mirror.machines + this.borrowed.machines;
   }
 
-  /** From when the own region counts as lost, if a router answers. Infinite while this worker hears at least half of its region. */
-  get ownRegionLostAtMs(): number {
+  /**
+   * How the own region stands while this worker hears less than half of it. Without a router, the worker is more likely to be cut off than
+   * its region is to be lost.
+   */
+  ownStanding(hearsRouter: boolean): Pick<PlacedRegion, "contact" | "minority"> {
+    if (this.#isMinority) return AS_MINORITY;
+    return hearsRouter && this.#options.clock.monotonicMs() >= this.#lostAtMs ? { contact: "lost" } : {};
+  }
+
+  /** If a router reaches a current agent, the region is whole, and this worker has lost its way to it. */
+  get #isMinority(): boolean {
+    return this.#options.own.isWitnessed?.() === true && !this.borrowed.isCurrent;
+  }
+
+  get #lostAtMs(): number {
     const { own, linkConfig } = this.#options;
     return (own.cutOffSinceMs?.() ?? Infinity) + linkConfig.lostAfterMs;
   }
@@ -159,9 +173,8 @@ export class WorkerSource implements ViewSource {
     const [held, nowMs] = [need === "own" ? undefined : this.link.mirror.get(app), clock.monotonicMs()];
     const far = need === "own" ? UNASKED : this.#far(held, need, nowMs);
     const { here, failure, isPending = false, liveAge } = this.own(app, need);
-    // Without a router, this worker is more likely to be cut off than its region is to be lost.
-    const lostAtMs = far.liveAge === undefined ? Infinity : this.ownRegionLostAtMs;
-    const verdict = nowMs >= lostAtMs ? { contact: "lost" as const } : {};
+    const lostAtMs = far.liveAge === undefined ? Infinity : this.#lostAtMs;
+    const verdict = this.ownStanding(far.liveAge !== undefined);
     const told = nearestFirst([...(here ? [{ ...here, ...verdict }] : []), ...far.regions], own.name, (it) =>
       this.regions.get(it),
     );

@@ -1,0 +1,77 @@
+/** Planted bugs in the life cycle of hosts. Each must violate the invariant that `complaint` names. */
+const HOSTS = "ops/sim/src/hosts/hosts.test.ts";
+const HEALTH = "packages/endpoints/src/worker-health.ts";
+const OWN_NAME = "regional/src/workers/own-name.ts";
+
+export const PLANTED_HOSTS = [
+  {
+    name: "hosts: a minority hides hosts that the routers hear",
+    file: HEALTH,
+    from: "if (roll?.nodes.includes(node) === true) return false;",
+    to: "",
+    complaint: /served: /,
+  },
+  {
+    name: "hosts: a minority keeps dead machines passing",
+    file: HEALTH,
+    from: "return roll?.isWhole === true &&",
+    to: "return roll === null &&",
+    complaint: /dead: /,
+  },
+  {
+    name: "hosts: doubt revives a dead machine",
+    file: HEALTH,
+    from: "if (this.#surelySilent.has(node)) return true;",
+    to: "",
+    complaint: /revived: /,
+  },
+  {
+    name: "hosts: a handed-over row is dropped with the host that had the name",
+    file: "packages/endpoints/src/worker-hosts.ts",
+    from: "host === own || (",
+    to: "host === own || (writtenMs < 0 && ",
+    complaint: /kept: /,
+  },
+  {
+    name: "hosts: status is silent about a row that no host vouches for",
+    file: "regional/src/machines/former-hosts.ts",
+    from: " && areGivenUp(orders, claimants)",
+    to: "",
+    complaint: /reported: /,
+  },
+  {
+    name: "hosts: a drain does not hold for a new host of its name",
+    file: "packages/endpoints/src/worker-orders.ts",
+    from: "if (drain !== undefined) return",
+    to: "if (drain !== undefined && nodes.length === 1) return",
+    complaint: /drained: /,
+  },
+  {
+    name: "hosts: a new agent is ready before it holds its name",
+    file: OWN_NAME,
+    from: "(this.#isNew ? this.dispute?.message : undefined)",
+    to: "undefined",
+    complaint: /ready: /,
+  },
+  {
+    name: "hosts: removed hosts take their name from each other",
+    file: OWN_NAME,
+    from: ' || this.#workers.stateOf(nodeId) === "removed"',
+    to: "",
+    complaint: /quiet: /,
+  },
+  {
+    name: "hosts: a router that hears no other routers allows a drop",
+    file: "packages/placement/src/publishers.ts",
+    from: "const forMs = hearsMost ?",
+    to: "const forMs = true ?",
+    complaint: /one-sided: /,
+  },
+  {
+    name: "hosts: an agent that has started later ignores a departure",
+    file: "packages/endpoints/src/host-states.ts",
+    from: "Math.max(awayForMs, departure?.agoMs ?? 0) < GRACE_MS.left",
+    to: "awayForMs < GRACE_MS.left || agent.state === undefined",
+    complaint: /agreed: /,
+  },
+].map((bug) => ({ ...bug, test: HOSTS }));

@@ -1,0 +1,152 @@
+/** One run of a simulated host's agent: the production agent, store and life cycle, joined as the daemon joins them. */
+import { readFileSync } from "node:fs";
+import type { Now, Rng, Write, WriteOutcome } from "@patina/base";
+import { FINDINGS } from "@patina/daemon";
+import { defaultEndpointRules, listMachines } from "@patina/endpoints";
+import type { Member } from "@patina/membership";
+import { type HostAgent, SCHEMA_FILES, type Witness, WorkerParts } from "@patina/regional/hosts";
+import { type AgentEvent, defaultAgentConfig, type NodeInput, SingleThread } from "@patina/replication";
+import { SqliteStore } from "@patina/store";
+import { SIM_CLUSTER } from "../cluster.js";
+import { hexDigits } from "../machine/machine.js";
+
+export const REGION_SCHEMA = SCHEMA_FILES.map((file) => readFileSync(file, "utf8")).join("\n");
+
+/** What outlasts a run. */
+export interface HostDisk {
+  readonly path: string;
+  readonly nodeId: string;
+  remembered: readonly Member[];
+  silent: readonly string[];
+}
+
+export interface HostProcessOptions {
+  readonly disk: HostDisk;
+  readonly worker: string;
+  readonly address: string;
+  readonly seeds: readonly string[];
+  readonly rng: Rng;
+  readonly now: () => Now;
+  readonly witness: Witness;
+  /** Gives an input to this process, after the present one. */
+  readonly give: (input: NodeInput) => void;
+}
+
+const QUIET = { debug: () => undefined, info: () => undefined, warn: () => undefined };
+
+export class HostProcess implements HostAgent {
+  readonly store: SqliteStore;
+  readonly agent: SingleThread;
+  readonly parts: WorkerParts;
+  readonly nodeId: string;
+  readonly now: () => Now;
+  readonly deadAtLastStop: ReadonlySet<string>;
+  readonly credentials = {};
+  readonly log = QUIET;
+  readonly events = { done: async (): Promise<void> => undefined };
+  readonly #options: HostProcessOptions;
+  readonly #listeners: ((event: AgentEvent) => void)[] = [];
+  readonly #faults = new Map<keyof typeof FINDINGS, () => string | undefined>();
+  readonly #waiting = new Map<number, (outcome: WriteOutcome) => void>();
+  #assertMayWrite: (write: Write) => void = () => undefined;
+  #unreadyReasons: () => readonly string[] = () => [];
+  #tickets = 0;
+
+  constructor(options: HostProcessOptions) {
+    const { disk, worker, address, seeds, rng, now, witness } = options;
+    const { path, nodeId, remembered } = disk;
+    this.#options = options;
+    [this.nodeId, this.now] = [nodeId, now];
+    this.deadAtLastStop = new Set(remembered.flatMap((it) => (it.state === "dead" ? it.nodeId : [])));
+    const [cluster, newDbId] = [SIM_CLUSTER, () => hexDigits(rng, 16)];
+    this.store = new SqliteStore({
+      path,
+      cluster,
+      node: nodeId,
+      worker,
+      newDbId,
+      place: address,
+      schemaSql: REGION_SCHEMA,
+    });
+    const self = { nodeId, boot: now().wallMs, address, meta: { api: address } };
+    const [store, config] = [this.store, defaultAgentConfig];
+    this.agent = new SingleThread({ cluster, self, seeds, remembered, store, config, rng: rng.fork() });
+    const silent = { read: () => disk.silent, keep: (nodes: readonly string[]) => void (disk.silent = nodes) };
+    this.parts = new WorkerParts(this, { addressColumn: "address", witness, silent });
+  }
+
+  get hasSynced(): boolean {
+    return this.agent.hasSynced;
+  }
+
+  get isReady(): boolean {
+    return this.hasSynced && this.#unreadyReasons().length === 0;
+  }
+
+  get isMinority(): boolean {
+    return this.parts.workers.cutOffSinceMs !== undefined;
+  }
+
+  /** The ids of the machines that pass here. */
+  passing(): string[] {
+    const rows = this.store.read("SELECT id, worker, state, address FROM machines ORDER BY id");
+    const instances = rows.map(([id, worker, state, address]) => ({ id, worker, state, address }));
+    const region = { region: SIM_CLUSTER.name, instances, ...this.parts.vouching.about(instances, ["worker"]) };
+    return listMachines([region], defaultEndpointRules).flatMap(({ id, health }) => (health === "passing" ? id : []));
+  }
+
+  /** What makes `patina status` fail at this agent: its findings, and enlisted members that do not answer. */
+  problems(): string[] {
+    const found = [...this.#faults].flatMap(([name, text]) => (FINDINGS[name] === "problem" && text() ? name : []));
+    const heard = new Set([this.nodeId, ...this.members().flatMap((it) => (it.state === "alive" ? it.nodeId : []))]);
+    return [...found, ...(this.store.members.roster().every((node) => heard.has(node)) ? [] : ["silent-member"])];
+  }
+
+  members(): readonly Member[] {
+    return this.agent.members();
+  }
+
+  hasCaughtUpWith(node: string): boolean {
+    return this.agent.hasCaughtUpWith(node);
+  }
+
+  async write(write: Write): Promise<WriteOutcome> {
+    this.#assertMayWrite(write);
+    const ticket = ++this.#tickets;
+    this.#options.give({ kind: "write", writes: [{ ticket, write }] });
+    return new Promise((resolve) => this.#waiting.set(ticket, resolve));
+  }
+
+  onOutcome(ticket: number, outcome: WriteOutcome): void {
+    this.#waiting.get(ticket)?.(outcome);
+    this.#waiting.delete(ticket);
+  }
+
+  onEvent(listener: (event: AgentEvent) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  emit(event: AgentEvent): void {
+    for (const listener of this.#listeners) listener(event);
+  }
+
+  watchFault(name: keyof typeof FINDINGS, text: () => string | undefined): void {
+    this.#faults.set(name, text);
+  }
+
+  /** `problems` reads every finding anew. */
+  lookAtFault(): void {}
+
+  guardWrites(assert: (write: Write) => void): void {
+    this.#assertMayWrite = assert;
+  }
+
+  guardReadiness(reasons: () => readonly string[]): void {
+    this.#unreadyReasons = reasons;
+  }
+
+  close(): void {
+    this.#options.disk.remembered = this.members();
+    this.store.close();
+  }
+}

@@ -1,0 +1,196 @@
+/** A region whose hosts come and go, in virtual time and with the production timers. Hours and days are skipped, as in tests with real agents. */
+import { copyFileSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type Now, Rng } from "@patina/base";
+import { ROLL_CALL } from "@patina/endpoints";
+import type { NodeEffect, NodeInput } from "@patina/replication";
+import { emptyDatabase } from "../machine/empty-database.js";
+import { addressOf, hexDigits, indexOfAddress } from "../machine/machine.js";
+import { SCRATCH_DIR } from "../machine/scratch.js";
+import { Streams } from "../network/streams.js";
+import { VirtualNetwork } from "../network/virtual-network.js";
+import { PERFECT_NETWORK } from "../plan/plan.js";
+import { EventQueue } from "../world/event-queue.js";
+import { type HostDisk, HostProcess, REGION_SCHEMA } from "./host-process.js";
+import { type Running, SimRouters, SimWitness } from "./routers.js";
+
+export interface SimHost {
+  /** `a`, `b`, … in the order of their coming. */
+  readonly id: string;
+  readonly index: number;
+  readonly worker: string;
+  readonly address: string;
+  readonly disk: HostDisk;
+  side: number;
+  /** Counts its processes. Inputs for an earlier one are dropped. */
+  life: number;
+  process: HostProcess | undefined;
+}
+
+const EPOCH_MS = 1_800_000_000_000;
+const HEARTBEAT_SECONDS = 5;
+/** The longest chain of promises between an outcome and the next write. */
+const PROMISE_TURNS = 30;
+
+export class HostWorld {
+  readonly hosts: SimHost[] = [];
+  readonly routers: SimRouters;
+  readonly network: VirtualNetwork;
+  /** Runs after each second. */
+  onSecond: () => void = () => undefined;
+  readonly #rng: Rng;
+  readonly #home = mkdtempSync(join(SCRATCH_DIR, "patina-sim-hosts-"));
+  readonly #queue = new EventQueue<() => void>();
+  readonly #streams: Streams;
+  readonly #witnesses = new Map<HostProcess, SimWitness>();
+  #queueMs = 0;
+  #skippedMs = 0;
+  #mayHavePromises = false;
+
+  constructor(seed: number, routers: number) {
+    this.#rng = new Rng(seed);
+    this.routers = new SimRouters(routers);
+    this.network = new VirtualNetwork(this.#rng.fork(), PERFECT_NETWORK);
+    this.#streams = new Streams(this.network, ({ node, life }, atMs, input, isStillOpen) =>
+      this.#deliver(node, life, atMs, input, isStillOpen),
+    );
+    this.#tick(1);
+  }
+
+  get nowMs(): number {
+    return this.#queueMs + this.#skippedMs;
+  }
+
+  get running(): (SimHost & Running)[] {
+    return this.hosts.filter((host): host is SimHost & Running => host.process !== undefined);
+  }
+
+  /** A stopped host with an empty disk, or with a copy of another host's. */
+  add(worker: string | undefined, side: number, original?: SimHost): SimHost {
+    const index = this.hosts.length;
+    const id = String.fromCharCode("a".charCodeAt(0) + index);
+    const path = join(this.#home, `${id}.db`);
+    if (original === undefined) writeFileSync(path, emptyDatabase(REGION_SCHEMA));
+    for (const ending of original === undefined ? [] : ["", "-wal"])
+      if (existsSync(`${original?.disk.path}${ending}`)) copyFileSync(`${original?.disk.path}${ending}`, path + ending);
+    const disk = { nodeId: hexDigits(this.#rng, 32), remembered: [], silent: [], ...original?.disk, path };
+    const host = {
+      id,
+      index,
+      worker: worker ?? id,
+      address: addressOf(index),
+      disk,
+      side,
+      life: 0,
+      process: undefined,
+    };
+    this.hosts.push(host);
+    this.rewire();
+    return host;
+  }
+
+  start(host: SimHost): void {
+    const { index, disk, worker, address } = host;
+    const life = ++host.life;
+    const now = (): Now => ({ monotonicMs: this.nowMs, wallMs: Math.floor(EPOCH_MS + this.nowMs) });
+    const witness = new SimWitness(() => this.nowMs);
+    const seeds = this.hosts.flatMap((it) => (it === host ? [] : it.address));
+    const give = (input: NodeInput): void => this.#deliver(index, life, this.#queueMs, input);
+    host.process = new HostProcess({ disk, worker, address, seeds, rng: this.#rng.fork(), now, witness, give });
+    this.#witnesses.set(host.process, witness);
+    this.#handle(host, { kind: "start" });
+    host.process.parts.start();
+  }
+
+  /** With `isOrderly` the agent says goodbye. Otherwise its host loses power, and the others hear nothing. */
+  stop(host: SimHost, isOrderly: boolean): void {
+    if (isOrderly) this.#handle(host, { kind: "leave" });
+    host.process?.close();
+    host.process = undefined;
+    host.life++;
+    this.#streams.reset(host.index, this.#queueMs, isOrderly ? 5 : 10_000);
+  }
+
+  /** Call it after hosts have changed their sides. */
+  rewire(): void {
+    const pairs = this.hosts.flatMap((a) =>
+      this.hosts.flatMap((b) => (a.side === b.side ? [] : [[a.index, b.index] as const])),
+    );
+    this.network.partition(pairs);
+    this.#streams.breakParted(this.#queueMs);
+  }
+
+  async run(ms: number): Promise<void> {
+    const endMs = this.#queueMs + ms;
+    for (let next = this.#queue.pop(); next !== undefined; next = this.#queue.pop()) {
+      if (next.atMs > endMs) {
+        this.#queue.pushBack(next);
+        break;
+      }
+      this.#queueMs = next.atMs;
+      next.item();
+      for (let turn = 0; this.#mayHavePromises && turn < PROMISE_TURNS; turn++) await Promise.resolve();
+      this.#mayHavePromises = false;
+    }
+    this.#queueMs = endMs;
+  }
+
+  skip(ms: number): void {
+    this.#skippedMs += ms;
+  }
+
+  close(): void {
+    for (const { process } of this.running) process.close();
+    rmSync(this.#home, { recursive: true });
+  }
+
+  #tick(second: number): void {
+    this.#queue.push(second * 1000, () => {
+      const { running, routers } = this;
+      if (second % HEARTBEAT_SECONDS === 0) routers.beat(running, this.nowMs);
+      for (const host of running) {
+        if ((second * 1000) % ROLL_CALL.askEveryMs === 0)
+          this.#witnesses.get(host.process)?.ask(routers.reaching(host.side), host);
+        host.process.parts.tick();
+      }
+      this.onSecond();
+      this.#mayHavePromises = true;
+      this.#tick(second + 1);
+    });
+  }
+
+  #deliver(index: number, life: number, atMs: number, input: NodeInput, isStillOpen?: () => boolean): void {
+    this.#queue.push(atMs, () => {
+      const host = this.hosts[index];
+      if (host?.life === life && isStillOpen?.() !== false) this.#handle(host, input);
+    });
+  }
+
+  #handle(host: SimHost, input: NodeInput): void {
+    const { process } = host;
+    for (const effect of process?.agent.handle(input, process.now()) ?? []) this.#perform(host, effect);
+  }
+
+  #perform({ index: node, life, address, process }: SimHost, effect: NodeEffect): void {
+    const nowMs = this.#queueMs;
+    if (effect.kind === "wake")
+      this.#deliver(node, life, nowMs + effect.afterMs, { kind: "wake", timer: effect.timer });
+    else if (effect.kind === "send") this.#streams.send({ node, life, stream: effect.stream }, effect.bytes, nowMs);
+    else if (effect.kind === "close-stream")
+      this.#streams.close({ node, life, stream: effect.stream }, effect.reason, nowMs);
+    else if (effect.kind === "datagram") {
+      const to = this.hosts[indexOfAddress(effect.to)];
+      const input = { kind: "datagram", from: address, bytes: effect.bytes } as const;
+      for (const atMs of to ? this.network.datagramArrivals(node, to.index, nowMs) : [])
+        this.#deliver(to?.index ?? -1, to?.life ?? 0, atMs, input);
+    } else if (effect.kind === "open-stream") {
+      const to = this.hosts[indexOfAddress(effect.address)];
+      const listener = to?.process && { node: to.index, life: to.life };
+      this.#streams.open({ node, life, stream: effect.stream }, listener, nowMs);
+    } else {
+      this.#mayHavePromises = true;
+      if (effect.kind === "outcome") process?.onOutcome(effect.ticket, effect.outcome);
+      else process?.emit(effect.event);
+    }
+  }
+}

@@ -1,0 +1,201 @@
+/** Histories of hosts that went wrong once. Every invariant is checked along the way. The region has the hosts a, b and c, and one router. */
+import { expect, test } from "vitest";
+import { type HistoryOptions, HostHistory } from "./history.js";
+import { playRandomHistory } from "./random-history.js";
+
+interface Outcome {
+  readonly passing: readonly string[];
+  readonly rows: readonly string[];
+  readonly problems: readonly string[];
+  readonly isReady: boolean;
+  readonly refusal: string | undefined;
+}
+
+/** The message begins with the invariants, since planted bugs are matched against its first line. */
+function expectNone(violations: readonly string[], history: string): void {
+  expect(violations, `${violations.join("; ")} in ${history}`).toEqual([]);
+}
+
+/** What one host's agent says after the steps. */
+async function after(steps: string, at: string, options: HistoryOptions = {}): Promise<Outcome> {
+  return HostHistory.with(options, async (history) => {
+    expect(await history.play(steps)).toBe(true);
+    expectNone(history.invariants.violations, steps);
+    const { process } = history.host(at);
+    if (process === undefined) throw new Error(`${at} does not run`);
+    const rows = process.store.read("SELECT id FROM machines ORDER BY id").map(([id]) => String(id));
+    const [problems, refusal] = [process.problems(), process.parts.ownName.refusal?.code];
+    return { passing: process.passing(), rows, problems, isReady: process.isReady, refusal };
+  });
+}
+
+const FIVE = { hosts: 5 };
+
+test.each<[string, string, string, Partial<Outcome>, HistoryOptions?]>([
+  ["two of three crash at once", "crash b c; wait 2m", "a", { passing: ["a1"] }],
+  ["they leave the list within 20 seconds", "crash b c; wait 20s", "a", { passing: ["a1"] }],
+  ["an agent that starts later agrees", "stop b; wait 2m; stop c; start c; wait 2m", "c", { passing: ["a1", "c1"] }],
+  ["they stay out for days, with their rows", "crash b c; wait 2d", "a", { passing: ["a1"], rows: ["a1", "b1", "c1"] }],
+  [
+    "they stay out after a host has come and gone",
+    "crash b c; wait 2m; add; wait 2m; shutdown d; wait 2m",
+    "a",
+    { passing: ["a1"] },
+  ],
+  ["they stay out without the router", "crash b c; wait 2m; router 0 -; wait 2m", "a", { passing: ["a1"] }],
+  [
+    "they stay out over a restart without the router",
+    "crash b c; wait 2m; router 0 -; stop a; start a; wait 2m",
+    "a",
+    { passing: ["a1"] },
+  ],
+  [
+    "half of a region stays out when a third host goes",
+    "router 0 -; crash c d; wait 2m; crash b; wait 2m",
+    "a",
+    { passing: ["a1", "b1"] },
+    { hosts: 4 },
+  ],
+  ["a host that is cut off from all keeps its list", "cut a; wait 2d", "a", { passing: ["a1", "b1", "c1"] }],
+  ["gossip is closed at every host", "firewall; wait 2d", "a", { passing: ["a1", "b1", "c1", "d1", "e1"] }, FIVE],
+  [
+    "a host crashes while gossip is closed",
+    "firewall; wait 2m; crash c; wait 20s",
+    "a",
+    { passing: ["a1", "b1", "d1", "e1"] },
+    FIVE,
+  ],
+  [
+    "two sites with a router each drop nothing",
+    "site b; wait 5d",
+    "a",
+    { rows: ["a1", "b1"] },
+    { hosts: 2, routers: 2 },
+  ],
+  [
+    "two sides that reach one router drop nothing",
+    "cut b; router 0 01; wait 5d",
+    "b",
+    { rows: ["a1", "b1"] },
+    { hosts: 2 },
+  ],
+  [
+    "a crashed host is removed, and its rows are dropped",
+    "crash c; wait 5d",
+    "a",
+    { rows: ["a1", "b1"], problems: [] },
+  ],
+  [
+    "a host that was cut off for days has its rows again",
+    "cut c; wait 5d; heal; wait 2m",
+    "a",
+    { passing: ["a1", "b1", "c1"], problems: [] },
+  ],
+  [
+    "a farewell that arrives late revives nothing",
+    "slow; cut a; add; shutdown b; wait 2m; heal; wait 2m",
+    "a",
+    {},
+    { hosts: 2, seed: 108 },
+  ],
+  ["a restart takes no machine away", "stop b; wait 50s", "a", { passing: ["a1", "b1", "c1"] }],
+  ["a stopped agent's machines leave after a minute", "stop b; wait 65s", "a", { passing: ["a1", "c1"] }],
+])("%s", async (_, steps, at, outcome, options) => {
+  expect(await after(steps, at, options)).toMatchObject(outcome);
+});
+
+test.each<[string, string, string, Partial<Outcome>]>([
+  [
+    "a hand-over just after a name was taken is the new host's",
+    "stop a; wait 1s; reuse a; wait 3s; hand d; wait 2m",
+    "b",
+    { passing: ["b1", "c1", "d1", "d2"] },
+  ],
+  [
+    "a new host is not ready while the former one may be restarting",
+    "stop a; wait 1s; reuse a; wait 30s",
+    "d",
+    { isReady: false },
+  ],
+  [
+    "rows that a re-imaged host writes at its first readiness stay",
+    "reimage a; wait 5d",
+    "b",
+    { passing: ["a1", "b1", "c1"], problems: [] },
+  ],
+  [
+    "a successor writes at once after a shutdown",
+    "shutdown a; reuse a; wait 10s",
+    "b",
+    { passing: ["b1", "c1", "d1"] },
+  ],
+  [
+    "a newcomer stays ready when its elder returns",
+    "cut a; wait 2m; reuse a; wait 2m; heal; wait 2m",
+    "d",
+    { isReady: true, refusal: "not-owner" },
+  ],
+  [
+    "a drain holds for the re-imaged host",
+    "drain a; reimage a; wait 20m",
+    "d",
+    { passing: ["b1", "c1"], problems: ["silent-member"] },
+  ],
+  [
+    "its resume brings the traffic",
+    "drain a; reimage a; wait 20m; resume d; wait 3s",
+    "b",
+    { passing: ["a1", "b1", "c1"] },
+  ],
+  [
+    "a forgotten drain fails status",
+    "drain a; crash a; reuse a; wait 2d",
+    "d",
+    { problems: expect.arrayContaining(["inherited-drain"]) as string[] },
+  ],
+  [
+    "an adoption leaves out a host that was removed before",
+    "crash a; wait 20m; reuse a; wait 2m; wipe d; wait 2m; adopt e; wait 3s",
+    "b",
+    { passing: ["b1", "c1", "d1"] },
+  ],
+  [
+    "an adoption takes the previous holder's rows after its removal",
+    "wipe a; wait 20m; adopt d; wait 5d",
+    "b",
+    { passing: ["a1", "b1", "c1"] },
+  ],
+  [
+    "a row for a host behind a cut outlasts its namesake",
+    "cut a b; wait 2m; reuse a; wait 2m; hand a; heal; wait 2m; crash d; wait 5d",
+    "a",
+    { rows: ["a1", "a2", "b1", "c1"], problems: ["waiting-machines"] },
+  ],
+  [
+    "such a row goes with the last host of the name",
+    "crash a; reuse a; wait 2m; hand d; crash d; wait 5d",
+    "b",
+    { rows: ["b1", "c1"] },
+  ],
+  [
+    "two removed hosts of one name write no takeovers",
+    "crash a; reuse a; wait 2m; stop d; wait 5s; remove a; start a d; wait 2m",
+    "b",
+    { passing: ["b1", "c1"] },
+  ],
+  [
+    "a copy of a crashed host takes its place",
+    "crash a; wait 2m; clone a; wait 2m",
+    "b",
+    { passing: ["a1", "b1", "c1", "d1"] },
+  ],
+])("%s", async (_, steps, at, outcome) => {
+  expect(await after(steps, at)).toMatchObject(outcome);
+});
+
+const SEEDS = process.env["PATINA_PROOF"] === undefined ? 5 : 100;
+
+test.each(Array.from({ length: SEEDS }, (_, n) => n + 1))("the history of seed %i violates nothing", async (seed) => {
+  const { history, violations } = await playRandomHistory(seed);
+  expectNone(violations, history);
+});

@@ -324,6 +324,12 @@ export class Fleet {
     return this.add(host.cluster);
   }
 
+  /** Gives a stopped host an empty disk and a new certificate. It keeps its name and its address, and the caller starts it. */
+  async reimage(host: Host): Promise<void> {
+    await host.loseDisk();
+    await this.#provisioning.joinAnew(host);
+  }
+
   /** Starts the agents of one cluster, or all, and waits until they are ready. */
   async startAgents(cluster?: string): Promise<void> {
     await Promise.all(this.hosts(cluster).map(async (host) => host.start()));

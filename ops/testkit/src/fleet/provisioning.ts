@@ -54,6 +54,13 @@ export class Provisioning {
     await this.#install(host, file);
   }
 
+  async joinAnew(host: Host): Promise<void> {
+    const settings = this.#listed.get(host) ?? {};
+    await this.remove(host);
+    rmSync(host.etc, { recursive: true });
+    await this.join(host, settings);
+  }
+
   /** Returns what the command has printed, for `deliver`. */
   async addSigner(host: Host): Promise<string> {
     this.listApis(); // A signer tells hosts the URLs of signers and routers.

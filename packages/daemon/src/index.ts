@@ -15,7 +15,6 @@ export { SWEEP_ENTRIES, sweepPauseMs } from "./log-sweeping.js";
 export { Maintenance } from "./maintenance/maintenance.js";
 export { readSchema, releaseVersion, runProgram } from "./program.js";
 export { enrolledPaths, type Issued, readSigners, storeIssued } from "./security/enrolled-files.js";
-export { deletion as recordDeletion, readRecords, record as recordRow } from "./access/token-rows.js";
 export { askForSigners, callSigner, type SignerCall } from "./security/signer-client.js";
 export { type Feature, sectionsOf } from "./feature.js";
 export type { ListenerAccess, ListenerAuth } from "./listeners/listener-auth.js";

@@ -1,6 +1,7 @@
 /** When a host that stays away is removed, and whose a row is if hosts share a name. */
 import { expect, test } from "vitest";
-import { ABSENCE_MS, AbsenceCount, type AbsenceRecord, type MissedHost } from "./absences.js";
+import type { AbsenceRecord } from "./worker-orders.js";
+import { ABSENCE_MS, AbsenceCount, type MissedHost } from "./absences.js";
 import { hostOfRow, hostsOf } from "./worker-hosts.js";
 
 const LIMIT_MS = 600_000;
@@ -67,9 +68,9 @@ test("the time counts anew after an operator has lifted the record", () => {
 
 test("a row is its writer's, or else that of the host which had the name then", () => {
   const orders = {
-    "tenure/a": { atMs: 300, detail: "" },
-    "tenure/b": { atMs: 100, detail: "200" },
-    "tenure/y": { atMs: 0, detail: "400" },
+    "tenure/a": { atMs: 300, detail: [] },
+    "tenure/b": { atMs: 100, detail: [200] },
+    "tenure/y": { atMs: 0, detail: [400] },
   };
   const hosts = hostsOf(orders, ["a", "b", "x", "y"]);
   expect(hosts.map(({ nodes }) => nodes.join(""))).toEqual(["xy", "b", "a"]);

@@ -6,14 +6,7 @@
  *
  * The host's own agent lifts the record in any state, and writes its rows again.
  */
-import { type Orders, removedNodes } from "./worker-orders.js";
-
-export interface AbsenceRecord {
-  readonly awayMs: number;
-  readonly isRemoved?: true;
-  /** The generation in which the rows were dropped. A restore may have brought them back since. */
-  readonly droppedIn?: number;
-}
+import { type AbsenceRecord, type Orders, removedNodes } from "./worker-orders.js";
 
 export interface MissedHost {
   /** Any name that stays the same. */
@@ -39,8 +32,7 @@ export const ABSENCE_MS = {
 } as const;
 
 export function absenceOf(orders: Orders, node: string): AbsenceRecord | undefined {
-  const detail = orders[`absence/${node}`]?.detail;
-  return detail === undefined ? undefined : (JSON.parse(detail) as AbsenceRecord);
+  return orders[`absence/${node}`]?.detail;
 }
 
 export function areAutoRemoved(orders: Orders, nodes: readonly string[]): boolean {

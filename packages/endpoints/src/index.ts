@@ -1,12 +1,5 @@
 /** Where an app can be reached: endpoints, the health of their workers, and which region counts for a machine that moves. */
-export {
-  AbsenceCount,
-  absenceOf,
-  type AbsenceRecord,
-  areAutoRemoved,
-  areGivenUp,
-  type MissedHost,
-} from "./absences.js";
+export { AbsenceCount, absenceOf, areAutoRemoved, areGivenUp, type MissedHost } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
 export { type AppHealth, healthOf, HEALTHS, isAllFailing, NO_MACHINES } from "./app-health.js";
 export {
@@ -83,8 +76,10 @@ export {
   withTakeover,
 } from "./worker-hosts.js";
 export {
+  type AbsenceRecord,
   isInTransfer,
   orderedBar,
+  type OrderDetails,
   type OrderKind,
   type Orders,
   removedNodes,

@@ -26,7 +26,7 @@ export function hostsOf(orders: Orders, nodes: readonly string[]): NamedHost[] {
   return [...(unrecorded.length === 0 ? [] : [unrecorded]), ...recorded.map((node) => [node])].map((own) => ({
     nodes: own,
     namedMs: namedMs(own[0] ?? ""),
-    takeoversMs: own.flatMap((node) => orders[`tenure/${node}`]?.detail.match(/\d+/g) ?? []).map(Number),
+    takeoversMs: own.flatMap((node) => orders[`tenure/${node}`]?.detail ?? []),
   }));
 }
 
@@ -57,6 +57,6 @@ export function holderAt(hosts: readonly NamedHost[], atMs: number): NamedHost |
 }
 
 /** The `detail` of a host's tenure after a further takeover. */
-export function withTakeover({ takeoversMs }: NamedHost, atMs: number): string {
-  return [...takeoversMs, atMs].slice(-TAKEOVERS_MAX).join();
+export function withTakeover({ takeoversMs }: NamedHost, atMs: number): number[] {
+  return [...takeoversMs, atMs].slice(-TAKEOVERS_MAX);
 }

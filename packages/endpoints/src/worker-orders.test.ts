@@ -2,22 +2,22 @@
 import { expect, test } from "vitest";
 import { orderedBar, replacedNodes } from "./worker-orders.js";
 
-const order = (detail = "") => ({ detail, atMs: 0 });
+const order = <T>(detail: T) => ({ detail, atMs: 0 });
 
 test("a removal holds for the hosts that had the name, and not for a new one", () => {
-  const removal = order("a,b");
+  const removal = order(["a", "b"]);
   expect([[], ["a"], ["a", "b"], ["a", "c"]].map((nodes) => orderedBar({ removal }, nodes))).toEqual([
     "removed",
     "removed",
     "removed",
     undefined,
   ]);
-  expect(orderedBar({ removal, drain: order() }, ["c"])).toBe("drained");
+  expect(orderedBar({ removal, drain: order(undefined) }, ["c"])).toBe("drained");
 });
 
 test("a removed node speaks for its name until a new host takes it", () => {
   const replaced = (workers: Record<string, string>): string[] => [
-    ...replacedNodes(new Map(Object.entries(workers)), (worker) => (worker === "w" ? { removal: order("a") } : {})),
+    ...replacedNodes(new Map(Object.entries(workers)), (worker) => (worker === "w" ? { removal: order(["a"]) } : {})),
   ];
   expect([replaced({ a: "w", b: "v" }), replaced({ a: "w", b: "w" }), replaced({ a: "v", b: "w" })]).toEqual([
     [],

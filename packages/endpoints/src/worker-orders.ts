@@ -4,39 +4,41 @@ import type { Bar } from "./out.js";
 /** Orders for the whole region have this in place of a worker's name. */
 export const WHOLE_REGION = "";
 
-/**
- * Each kind is ordered and lifted by itself, so a host that boots never lifts its operator's drain.
- *
- *   drain        of a worker, or of the region
- *   shutdown     the drain that a host orders for itself; `detail` is its node
- *   removal      `detail` lists the nodes that had the worker's name, with commas
- *   transfer     the worker is about to join another region, so its machines stay listed after its agent has stopped; `detail` lists its nodes
- *   auto-remove  of the region: `detail` is the number of seconds that a worker may stay away
- *
- * These are about one node of the worker. Earlier releases pass them on, and ignore them.
- *
- *   tenure       `atMs` is when it got the name, and `detail` lists when it took the name over from another host
- *   absence      `detail` is an `AbsenceRecord`
- *   clearing     an operator has removed it, and it has yet to delete the rows that only it knows of
- */
-export type OrderKind =
-  | "drain"
-  | "shutdown"
-  | "removal"
-  | "transfer"
-  | "auto-remove"
-  | `${"tenure" | "absence" | "clearing"}/${string}`;
+export interface AbsenceRecord {
+  readonly awayMs: number;
+  readonly isRemoved?: true;
+  /** The generation in which the rows were dropped. A restore may have brought them back since. */
+  readonly droppedIn?: number;
+}
+
+/** Each kind is ordered and lifted by itself, so a host that boots never lifts its operator's drain. The last four are about one node of the worker. */
+export interface OrderDetails {
+  /** Of a worker, or of the region. */
+  readonly drain: undefined;
+  /** The drain that a host orders for itself, with its node. Earlier releases leave that empty. */
+  readonly shutdown: string;
+  /** The nodes that had the worker's name. */
+  readonly removal: readonly string[];
+  /** The worker's nodes are about to join another region, so its machines stay listed after its agent has stopped. */
+  readonly transfer: readonly string[];
+  /** Of the region: the seconds that a worker may stay away. */
+  readonly "auto-remove": number;
+  /** When it took the name over from another host. `atMs` is when it got the name. */
+  readonly [tenure: `tenure/${string}`]: readonly number[];
+  readonly [absence: `absence/${string}`]: AbsenceRecord;
+  /** An operator has removed it, and it has yet to delete the rows that only it knows of. */
+  readonly [clearing: `clearing/${string}`]: undefined;
+  /** An operator has told it to take over the rows of former hosts, and it has yet to write them. */
+  readonly [adoption: `adoption/${string}`]: undefined;
+}
+
+export type OrderKind = keyof OrderDetails;
 
 /** An operator has this long to bring a worker into its new region. */
 const TRANSFER_MS_MAX = 3_600_000;
 
-export interface Order {
-  readonly detail: string;
-  readonly atMs: number;
-}
-
 /** The orders that are in force for one worker. */
-export type Orders = Readonly<Partial<Record<OrderKind, Order>>>;
+export type Orders = { readonly [Kind in OrderKind]?: { readonly detail: OrderDetails[Kind]; readonly atMs: number } };
 
 /** `nodes` have the worker's name. A removal does not hold for a new host with that name, which autoscaling may start any day. */
 export function orderedBar(orders: Orders, nodes: readonly string[]): Bar | undefined {
@@ -46,8 +48,8 @@ export function orderedBar(orders: Orders, nodes: readonly string[]): Bar | unde
   return shutdown === undefined ? undefined : "shut-down";
 }
 
-export function removedNodes({ removal }: Orders): string[] {
-  return removal === undefined || removal.detail === "" ? [] : removal.detail.split(",");
+export function removedNodes({ removal }: Orders): readonly string[] {
+  return removal?.detail ?? [];
 }
 
 /** The removed nodes whose names new hosts have taken. They no longer speak for those names. `workers` is by node. */
@@ -59,5 +61,5 @@ export function replacedNodes(workers: ReadonlyMap<string, string>, ordersOf: (w
 
 /** An order from a clock that is far ahead holds no longer than any other. */
 export function isInTransfer({ transfer }: Orders, node: string, wallMs: number): boolean {
-  return transfer?.detail.split(",").includes(node) === true && Math.abs(wallMs - transfer.atMs) < TRANSFER_MS_MAX;
+  return transfer?.detail.includes(node) === true && Math.abs(wallMs - transfer.atMs) < TRANSFER_MS_MAX;
 }

@@ -1,9 +1,9 @@
 /** Learns from the store that this host was revoked or rotated out, and leaves a notice there for other revoked hosts. */
 import { AppError } from "@patina/base";
 import { authoritiesOf, type Claimant, hasNotice, type ObjectStore, postNotices, readSpare } from "@patina/checkpoint";
-import { type SqliteStore, TOKENS } from "@patina/store";
+import { HOST_REVOCATIONS, type SqliteStore, TOKENS } from "@patina/store";
 import { everySecondsAlone, type Stop } from "@patina/system";
-import { REVOKED_HOSTS, revokedHostsIn, revokedSince } from "./restoring/admission.js";
+import { revokedHostsIn, revokedSince } from "./restoring/admission.js";
 
 export interface ShutOutWatchOptions {
   readonly objects: ObjectStore;
@@ -20,7 +20,7 @@ const LOOK_EVERY_SECONDS = 5;
 const ASK_EVERY_LOOKS = { alone: 6, amongMembers: 720 } as const;
 
 export function revokedNodesIn(store: Pick<SqliteStore, "cluster" | "read">): string[] {
-  return [...revokedSince(revokedHostsIn(store.read(REVOKED_HOSTS), store.cluster.name)).keys()];
+  return [...revokedSince(revokedHostsIn(store.read(HOST_REVOCATIONS), store.cluster.name)).keys()];
 }
 
 export class ShutOutWatch {

@@ -21,7 +21,10 @@ import { SqliteStore } from "./sqlite-store.js";
 import { defaultStoreLimits } from "./sqlite/limits.js";
 import { CHECKPOINTS_TABLE } from "./tables/checkpoint-notes.js";
 import { rowsTable } from "./tables/layout.js";
-import { EVENT_PREFIX, MEMBERS_TABLE } from "./tables/members.js";
+import { MEMBERS_TABLE } from "./tables/members.js";
+import { ORDER_RECORDS } from "./records/cluster-records.js";
+import type { Fate } from "./records/kind.js";
+import { recordKindOf } from "./records/registry.js";
 import { ORDERS } from "./tables/orders.js";
 import { TOKENS } from "./tables/tokens.js";
 import { deletionOf } from "./workers/worker-rows.js";
@@ -166,16 +169,25 @@ export interface Succession extends Editor {
 /** Replaces what must not go back in time with the data. Returns the origin of these writes. */
 export function prepareSuccession(path: string, succession: Succession): string {
   const { members, tokens, orders, events = [], isCopy, node: editor, wallMs } = succession;
-  const isOwnEvent = (node: string): boolean => !isCopy && node.startsWith(EVENT_PREFIX);
   const edit = (store: SqliteStore): string => {
     const had = new Map(store.read(`SELECT id, hash FROM ${TOKENS.rows}`).map(([id, hash]) => [String(id), hash]));
     const valid = tokens === undefined ? had : new Set(tokens.map((token) => String(token["id"])));
     const added = (tokens ?? []).filter((token) => had.get(String(token["id"])) !== token["hash"]);
     const dropped = isCopy ? [] : store.members.voters().filter((node) => !members.has(node));
+    const stays: Record<Fate, (key: string) => boolean> = {
+      "as-checkpointed": () => true,
+      "in-same-store": () => !isCopy,
+      "if-running": (node) => members.has(node),
+      deleted: () => false,
+      present: (id) => valid.has(id),
+      "in-any-copy": (id) => valid.has(id),
+    };
+    const ended = (table: string, column: string, unknown: Fate): RowWrite[] =>
+      deletions(store, table, column, (key) => !stays[recordKindOf(table, key)?.restore ?? unknown](key));
     commit(store, wallMs, [
-      ...deletions(store, MEMBERS_TABLE.name, "node", (node) => !members.has(node) && !isOwnEvent(node)),
-      ...deletions(store, CHECKPOINTS_TABLE.name, "level", () => isCopy),
-      ...deletions(store, TOKENS.table, "id", (id) => !valid.has(id)),
+      ...ended(MEMBERS_TABLE.name, "node", "deleted"),
+      ...ended(CHECKPOINTS_TABLE.name, "level", "in-same-store"),
+      ...ended(TOKENS.table, "id", "present"),
       ...added.map((values) => ({ table: TOKENS.table, values })),
       ...(orders === undefined ? [] : liftings(store, wallMs)),
       ...(orders ?? []).map((values) => ({ table: ORDERS.table, values })),
@@ -247,7 +259,10 @@ function commit(store: SqliteStore, wallMs: number, rows: readonly RowWrite[]): 
 export function keepDroppedRows(path: string, formerPath: string): void {
   const hasOrders =
     queryImage(path, `SELECT 1 FROM sqlite_schema WHERE name = '${rowsTable(ORDERS.table)}'`).length > 0;
-  if (!hasOrders || queryImage(path, `SELECT 1 FROM ${ORDERS.rows} WHERE kind GLOB 'dropped/*' LIMIT 1`).length === 0)
+  if (
+    !hasOrders ||
+    queryImage(path, `SELECT 1 FROM ${ORDERS.rows} WHERE ${ORDER_RECORDS.drop.key.sql} LIMIT 1`).length === 0
+  )
     return;
   reading(formerPath, (former) => withStore(path, (store) => store.droppedRows.keepFrom(former)));
 }

@@ -15,7 +15,7 @@ import {
   WorkerHealth,
   type WorkersDown,
 } from "@patina/endpoints";
-import { MEMBERS_TABLE_NAME, ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
+import { recordKindOf, MEMBERS_TABLE_NAME, ORDER_RECORDS, ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
 import type { HostAgent, SilentNodes, Witness } from "./host-agent.js";
 
 type Inputs = Pick<
@@ -32,8 +32,10 @@ const AGEING_TICKS = 30;
 
 /** Names, tenures and removals decide which agent speaks for a worker, and a transfer for how long. */
 function isOfNames({ table, key }: ChangedRow): boolean {
+  const { removal, transfer, tenure } = ORDER_RECORDS;
   return (
-    table === WORKERS_TABLE_NAME || (table === ORDERS.table && /^(removal|transfer|tenure\/)/.test(String(key[1])))
+    table === WORKERS_TABLE_NAME ||
+    (table === ORDERS.table && [removal, transfer, tenure].some((it) => it.key.partsIn(String(key[1])) !== undefined))
   );
 }
 
@@ -231,7 +233,7 @@ export class Workers {
 
   #noteRow({ table, key }: ChangedRow): void {
     if (table === MEMBERS_TABLE_NAME || table === WORKERS_TABLE_NAME)
-      this.#noteNode(String(key[0]).replace(/\/.*/s, ""));
+      this.#noteNode(recordKindOf(table, String(key[0]))?.key.partsIn(String(key[0]))?.[0] ?? "");
     else if (table === ORDERS.table && key[1] === "removal") this.#unsettled.add(String(key[0]));
   }
 

@@ -48,7 +48,7 @@ export class AutoRemoval {
     const nowMs = this.#daemon.now().monotonicMs;
     for (const [id, atMs] of this.#failedMs) if (nowMs - atMs > RETRY_AFTER_MS) this.#failedMs.delete(id);
     const due = this.#count
-      .due(this.#missed(), Number(seconds) * 1000, nowMs, () => this.#witness.isUndivided())
+      .due(this.#missed(), seconds * 1000, nowMs, () => this.#witness.isUndivided())
       .filter(([{ id }]) => !this.#failedMs.has(id));
     this.#isWriting = true;
     void this.#writeAll(due.slice(0, HOSTS_AT_ONCE_MAX)).finally(() => (this.#isWriting = false));
@@ -94,9 +94,7 @@ export class AutoRemoval {
     const { worker, nodes, record } = host;
     const leftovers = next.droppedIn === record?.droppedIn ? [] : await this.#dropRows(host);
     await writeRows(this.#daemon, [
-      ...nodes.map((node) =>
-        store.orders.ordering(worker, `absence/${node}`, this.#daemon.now().wallMs, JSON.stringify(next)),
-      ),
+      ...nodes.map((node) => store.orders.ordering(worker, `absence/${node}`, this.#daemon.now().wallMs, next)),
       ...(next.isRemoved === true ? nodes.flatMap((node) => store.members.eviction(node) ?? []) : []),
       ...leftovers,
     ]);

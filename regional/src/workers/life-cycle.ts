@@ -1,12 +1,15 @@
 /** Drains, resumes and removes workers. Each order is one replicated write, which any agent of the region can make. */
 import { AppError, type RowWrite } from "@patina/base";
-import { type OrderKind, removedNodes } from "@patina/endpoints";
+import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
 import { deletionOf, type WorkerRow } from "@patina/store";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { Vouching } from "../machines/vouching.js";
 import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
 import { inTransactions, writeRows } from "./write-rows.js";
+
+/** A host that hears of the order later no longer knows what its operator has seen. */
+const ADOPTION_MS_MAX = 3_600_000;
 
 export interface Removed {
   readonly evicted: number;
@@ -17,6 +20,7 @@ export class LifeCycle {
   readonly #daemon: HostAgent;
   readonly #workers: Workers;
   readonly #vouching: Vouching;
+  #isAdopting = false;
 
   constructor(daemon: HostAgent, workers: Workers, vouching: Vouching) {
     this.#daemon = daemon;
@@ -41,7 +45,7 @@ export class LifeCycle {
     });
   }
 
-  async order(worker: string, kind: OrderKind, detail?: string): Promise<void> {
+  async order<Kind extends OrderKind>(worker: string, kind: Kind, detail: OrderDetails[Kind]): Promise<void> {
     await writeRows(this.#daemon, [
       this.#daemon.store.orders.ordering(worker, kind, this.#daemon.now().wallMs, detail),
     ]);
@@ -52,7 +56,7 @@ export class LifeCycle {
   }
 
   async awaitTransfer(worker: string): Promise<void> {
-    await this.order(worker, "transfer", this.#workers.nodesOf(worker).join());
+    await this.order(worker, "transfer", this.#workers.nodesOf(worker));
   }
 
   /** The removal of an earlier host with this name stays. An absent host's time counts from the beginning. */
@@ -64,30 +68,43 @@ export class LifeCycle {
   }
 
   /**
-   * Writes former hosts' rows again, which makes them this host's. Only the owner may write a row, so another agent returns the node
-   * that has to do it. Throws `bad-request` while two hosts run, or none.
+   * Orders the name's present host to write former hosts' rows again, which makes them its own. No other agent may write them. Returns
+   * that host's node if it runs. Throws `bad-request` while two hosts run.
    */
   async adopt(worker: string): Promise<string | undefined> {
-    const { store, nodeId } = this.#daemon;
-    const [holder, ...others] = this.#running(worker);
+    const [running, ...others] = this.#running(worker);
     if (others.length > 0) {
       throw new AppError("bad-request", `several hosts run with the name ${worker}`, {
         hint: "Stop all but one, or give them other names.",
       });
     }
-    if (holder !== undefined && holder !== nodeId) return holder;
-    const rows = this.#vouching.formerHosts.adoptable(worker);
-    if (holder === undefined && rows.length > 0) {
-      throw new AppError("bad-request", `no agent of worker ${worker} runs, and only that can adopt its machines`, {
-        hint: "Start it, and run this again.",
-      });
-    }
+    if (this.#vouching.formerHosts.adoptable(worker).length === 0) return undefined;
+    const holder = running ?? holderAt(this.#daemon.store.workerRows.hosts(worker), Infinity)?.nodes.at(-1);
+    if (holder !== undefined) await this.order(worker, `adoption/${holder}`, undefined);
+    return running;
+  }
+
+  /** Call it every second. It obeys an adoption that is meant for this host. */
+  tick(): void {
+    const { store, nodeId, hasSynced, log } = this.#daemon;
+    const [{ worker }, kind] = [store.owners.self, `adoption/${nodeId}`] as const;
+    const order = store.orders.of(worker)[kind];
+    if (order === undefined || !hasSynced || this.#isAdopting) return;
+    const isInTime = Math.abs(this.#daemon.now().wallMs - order.atMs) < ADOPTION_MS_MAX;
+    this.#isAdopting = true;
+    void this.#rewrite(isInTime ? this.#vouching.formerHosts.adoptable(worker) : [])
+      .then(async () => this.lift(worker, [kind]))
+      .catch((err: unknown) => log.debug({ err }, "cannot adopt the machines of former hosts yet"))
+      .finally(() => (this.#isAdopting = false));
+  }
+
+  async #rewrite(rows: readonly WorkerRow[]): Promise<void> {
+    const { workerRows } = this.#daemon.store;
     for (const some of inTransactions(rows))
       await writeRows(
         this.#daemon,
-        some.flatMap((row) => store.workerRows.rewriting(row) ?? []),
+        some.flatMap((row) => workerRows.rewriting(row) ?? []),
       );
-    return undefined;
   }
 
   /** Evicts the worker's agents and deletes its rows. Throws `bad-request` while its agent runs. */
@@ -141,8 +158,8 @@ export class LifeCycle {
     const evictions = nodes.flatMap((node) => members.eviction(node) ?? []);
     const [first = [], ...rest] = inTransactions(rows.map(deletionOf));
     await writeRows(this.#daemon, [
-      orders.ordering(worker, "removal", atMs, [...new Set([...removedNodes(orders.of(worker)), ...nodes])].join()),
-      ...nodes.map((node) => orders.ordering(worker, `clearing/${node}`, this.#daemon.now().wallMs)),
+      orders.ordering(worker, "removal", atMs, [...new Set([...removedNodes(orders.of(worker)), ...nodes])]),
+      ...nodes.map((node) => orders.ordering(worker, `clearing/${node}`, this.#daemon.now().wallMs, undefined)),
       ...more,
       ...evictions,
       ...first,

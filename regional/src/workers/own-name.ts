@@ -112,7 +112,7 @@ export class OwnName {
       if (!this.#daemon.hasSynced) return [];
       // A rollback may take the name back, and keeps the tenure.
       const isNew = (tenure === undefined || store.workers.all().has(nodeId)) && this.#workers.isDistinct;
-      return isNew ? [...naming, store.orders.ordering(worker, kind, nowMs)] : naming;
+      return isNew ? [...naming, store.orders.ordering(worker, kind, nowMs, [])] : naming;
     }
     const hosts = store.workerRows.hosts(worker);
     const own = hosts.find(({ nodes }) => nodes.includes(nodeId));
@@ -137,7 +137,7 @@ export class OwnName {
     // Two hosts that reach the region, but not each other, would otherwise take the name back and forth.
     const isGone = (node: string): boolean =>
       store.members.departure(node) !== undefined || !store.members.roster().includes(node);
-    const hasTakenOver = (store.orders.of(this.#worker)[`tenure/${this.#daemon.nodeId}`]?.detail ?? "") !== "";
+    const hasTakenOver = (store.orders.of(this.#worker)[`tenure/${this.#daemon.nodeId}`]?.detail.length ?? 0) > 0;
     return !hasTakenOver || elders.every(isGone);
   }
 

@@ -1,9 +1,11 @@
 /** The routes of a worker's life cycle, of a region's drain, and of registrars' leases. */
-import { bodyOf, leaseOf, PatinaClient, serve } from "@patina/api";
+import { setTimeout as delay } from "node:timers/promises";
+import { bodyOf, leaseOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, DRAIN_WAIT_MS_MAX, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { clusterOfSource, WHOLE_REGION } from "@patina/endpoints";
+import { monotonicMs } from "@patina/system";
 import type { Context, Hono } from "hono";
 import { z } from "zod";
 import { appNames } from "../machines/app-list.js";
@@ -14,6 +16,9 @@ import { type DrainProgress, untilDrained } from "./drain-wait.js";
 import type { Removed } from "./life-cycle.js";
 import type { WorkerParts } from "./worker-parts.js";
 import { machineCounts } from "./worker-rows.js";
+
+const ADOPTED_WITHIN_MS = 5000;
+const LOOK_EVERY_MS = 50;
 
 export interface WorkerRouteParts {
   readonly daemon: Daemon;
@@ -91,8 +96,16 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
 
 async function adopt({ daemon, workers }: WorkerRouteParts, worker: string): Promise<void> {
   const holder = await workers.lifeCycle.adopt(worker);
-  const api = daemon.members().find(({ nodeId }) => nodeId === holder)?.meta.api;
-  if (api !== undefined) await new PatinaClient(api).call(API.adoptMachines, { path: { name: worker } });
+  if (holder === undefined) return;
+  const deadlineMs = monotonicMs() + ADOPTED_WITHIN_MS;
+  while (daemon.store.orders.of(worker)[`adoption/${holder}`] !== undefined) {
+    if (monotonicMs() > deadlineMs) {
+      throw new AppError("not-ready", `the host of worker ${worker} has the order to adopt, and has not obeyed yet`, {
+        hint: "The order counts for an hour. An agent of 0.3.0 ignores it, so send this request to that agent itself.",
+      });
+    }
+    await delay(LOOK_EVERY_MS);
+  }
 }
 
 function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
@@ -114,7 +127,7 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
     await events.during(leaseOf(c), deed, async () =>
       seconds === null
         ? lifeCycle.lift(WHOLE_REGION, ["auto-remove"])
-        : lifeCycle.order(WHOLE_REGION, "auto-remove", String(seconds)),
+        : lifeCycle.order(WHOLE_REGION, "auto-remove", seconds),
     );
     return regionState(parts);
   });
@@ -130,7 +143,7 @@ async function drain<State>(
   const { daemon, detail, routers, workers } = parts;
   const withinMs = valid(waitMs, c.req.query("wait_ms"), "wait_ms");
   await daemon.events.during(leaseOf(c), { action: kind, subject: subjectOf(parts, worker) }, async () =>
-    workers.lifeCycle.order(worker, kind, kind === "shutdown" ? daemon.nodeId : ""),
+    workers.lifeCycle.order(worker, kind, kind === "shutdown" ? daemon.nodeId : undefined),
   );
   const isRegion = worker === WHOLE_REGION;
   const state = stateOf(parts, worker);
@@ -154,7 +167,7 @@ function rowsText({ rows }: Removed): string {
 function regionState({ daemon: { store }, workers }: WorkerRouteParts): GivenAnswer<typeof API.getRegion> {
   const seconds = store.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
   const drained = workers.vouching.isRegionDrained;
-  return { region: store.cluster.name, drained, auto_remove_seconds: seconds === undefined ? null : Number(seconds) };
+  return { region: store.cluster.name, drained, auto_remove_seconds: seconds ?? null };
 }
 
 function workerState(

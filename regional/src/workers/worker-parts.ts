@@ -58,6 +58,7 @@ export class WorkerParts {
     this.registrars.tick();
     this.ownName.tick();
     this.#ownReturn.tick();
+    this.lifeCycle.tick();
     this.#autoRemoval.tick(() => this.lifeCycle.isInCharge);
   }
 }

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EXIT } from "@patina/base";
-import { Fleet, type Host, outputOf, PATINA, untilJoined } from "@patina/testkit";
+import { Fleet, type Host, outputOf, PATINA, until, untilJoined } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { expectPassing, machineIds, SOON } from "../testing/workers.js";
@@ -27,7 +27,9 @@ afterAll(async () => fleet.stop());
 async function addWaiting(): Promise<Host> {
   const host = await fleet.install("iad", { settings: { worker: NAME } });
   host.launch();
-  await expect.poll(async () => JSON.stringify(await host.readiness()), SOON).toContain("belongs to an older host");
+  await until("the new host sees that its name is taken", async () =>
+    JSON.stringify(await host.readiness().catch(() => ({}))).includes("belongs to an older host"),
+  );
   await untilJoined(fleet.hosts("iad"));
   expect(await host.readiness()).toMatchObject({ ready: false });
   return host;

@@ -57,7 +57,7 @@ export class HostHistory {
     try {
       for (let n = 0; n < (options.hosts ?? 3); n++) history.#join(undefined, 0);
       await history.world.run(20_000);
-      await history.#operate(async (it) => it.order(WHOLE_REGION, "auto-remove", String(AUTO_REMOVE_SECONDS)));
+      await history.#operate(async (it) => it.order(WHOLE_REGION, "auto-remove", AUTO_REMOVE_SECONDS));
       return await work(history);
     } finally {
       history.world.close();
@@ -239,11 +239,10 @@ export class HostHistory {
     const own = this.truth.machines.filter(({ host }) => host.worker === worker);
     const isDone = await this.#operate(async (lifeCycle) => {
       lifeCycle.assertKnown(worker);
-      if (verb === "drain") return lifeCycle.order(worker, "drain");
+      if (verb === "drain") return lifeCycle.order(worker, "drain", undefined);
       if (verb === "remove") return lifeCycle.remove(worker);
       assert(verb === "adopt" || verb === "resume", `${verb} is a step`);
-      const holder = verb === "adopt" ? await lifeCycle.adopt(worker) : undefined;
-      await this.world.running.find(({ disk }) => disk.nodeId === holder)?.process.parts.lifeCycle.adopt(worker);
+      if (verb === "adopt") await lifeCycle.adopt(worker);
       return lifeCycle.resume(worker);
     });
     // The operator answers for what these orders do to rows.

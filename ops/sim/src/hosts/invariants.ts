@@ -131,11 +131,11 @@ export class Invariants {
   #checkAcrossCut({ id: at, process, side }: Agent, { id, host }: TrueMachine, passes: boolean, hasRow: boolean): void {
     const { routers } = this.#world;
     const { members, orders } = process.store;
-    const absenceIn = orders.of(host.worker)[`absence/${host.disk.nodeId}`]?.detail ?? "";
-    const ownAbsence =
-      host.process?.store.orders.of(process.store.owners.self.worker)[`absence/${process.nodeId}`]?.detail ?? "";
+    const absenceIn = orders.of(host.worker)[`absence/${host.disk.nodeId}`]?.detail;
+    const ownAbsence = host.process?.store.orders.of(process.store.owners.self.worker)[`absence/${process.nodeId}`]
+      ?.detail;
     const isDividedSince = routers.reaching(side).length > 0 && routers.reaching(host.side).length > 0;
-    if (isDividedSince && [absenceIn, ownAbsence].every((it) => it.includes("droppedIn")) && !this.#wasUnwitnessed)
+    if (isDividedSince && [absenceIn, ownAbsence].every((it) => it?.droppedIn !== undefined) && !this.#wasUnwitnessed)
       this.violated("one-sided", `${at} and ${host.id} have dropped each other's rows`);
     this.#wasUnwitnessed ||= !isDividedSince;
     const shareRouter = routers.reaching(side).some((router) => router.reaches(host.side));

@@ -327,6 +327,7 @@ export class Fleet {
   /** Gives a stopped host an empty disk and a new certificate. It keeps its name and its address, and the caller starts it. */
   async reimage(host: Host): Promise<void> {
     await host.loseDisk();
+    host.powerOn();
     await this.#provisioning.joinAnew(host);
   }
 

@@ -13,14 +13,20 @@ import {
   WARN_BEFORE_MS,
 } from "@patina/api";
 import { Rng, type RowWrite, witnessedMsOf } from "@patina/base";
-import type { SqliteStore } from "@patina/store";
+import {
+  ACCESS_RECORDS,
+  type DetailsOf,
+  readRecords,
+  recordDeletion,
+  recordRow,
+  recordsById,
+  type SqliteStore,
+} from "@patina/store";
 import { newSeed, systemNow } from "@patina/system";
-import { z } from "zod";
 import type { JoinTokens } from "./join-tokens.js";
-import { deletion, EXTENDED, readExtensions, readRecords, record, timeMs } from "./token-rows.js";
 import type { Tokens } from "./tokens.js";
 
-const USED = "used:";
+const { use: USE, extension: EXTENSION } = ACCESS_RECORDS;
 /** Without a change of the table, the warnings are worked out again after this time. */
 const FRESH_MS = 30_000;
 /** All agents may see one token at the same moment. About so many of them write in one look, and the others then have the record. */
@@ -30,17 +36,7 @@ const ROWS_AT_ONCE_MAX = 100;
 /** Credentials that wait for a look. Further ones count at a later request. */
 const SEEN_MAX = 10_000;
 
-const useRecord = z.object({
-  kind: z.enum(["token", "certificate"]),
-  id: z.string(),
-  name: z.string(),
-  fromMs: timeMs,
-  endMs: timeMs,
-  /** When it was seen. */
-  at: timeMs,
-});
-
-type UseRecord = z.infer<typeof useRecord>;
+type UseRecord = DetailsOf<typeof USE>;
 
 export interface EndingWatchParts {
   readonly store: Pick<SqliteStore, "read">;
@@ -98,7 +94,7 @@ export class EndingWatch {
   #read(nowMs: number): void {
     const { store, rules, tokens, joinTokens } = this.#parts;
     this.#readMs = nowMs;
-    this.#uses = readRecords(store, USED, useRecord);
+    this.#uses = recordsById(store, USE);
     const uses = [...this.#uses.values()];
     const near = uses.filter((use) => countsAsUse(use, use.at) && isEnding(use, nowMs));
     const joins = joinTokens.list().filter((it) => it.defect === undefined && isEnding(it, nowMs));
@@ -112,12 +108,12 @@ export class EndingWatch {
     ];
     const pastMs = witnessedMsOf(systemNow()) - WARN_BEFORE_MS;
     // An extension may arrive before its token, so only one that is over counts as left behind.
-    const isLeftBehind = (key: string, endMs: number): boolean =>
-      endMs < pastMs && tokens.find(key.replace(/:.*/, "")) === undefined;
+    const isLeftBehind = ([id = ""]: readonly string[], endMs = Infinity): boolean =>
+      endMs < pastMs && tokens.find(id) === undefined;
     this.#litter = [
-      ...[...this.#uses].flatMap(([key, { endMs }]) => (endMs < pastMs ? deletion(USED + key) : [])),
-      ...[...readExtensions(store)].flatMap(([key, { expiresMs }]) =>
-        isLeftBehind(key, expiresMs) ? deletion(EXTENDED + key) : [],
+      ...[...this.#uses].flatMap(([key, { endMs }]) => (endMs < pastMs ? recordDeletion(USE, [key]) : [])),
+      ...readRecords(store, EXTENSION).flatMap(({ parts, details }) =>
+        isLeftBehind(parts, details?.expiresMs) ? recordDeletion(EXTENSION, parts) : [],
       ),
     ];
   }
@@ -136,7 +132,7 @@ export class EndingWatch {
       const isLate = countsAsUse(use, nowMs) && !(known !== undefined && countsAsUse(known, known.at));
       const replaces =
         known === undefined && [...this.#uses.values()].some((it) => isNamesake(it, use) && it.endMs < use.endMs);
-      if (isLate || replaces) rows.push(record(USED + key, use));
+      if (isLate || replaces) rows.push(recordRow(USE, [key], use));
     }
     return rows;
   }

@@ -5,26 +5,22 @@
 import { type JoinTokensPort, type ListedJoinToken, termOf, type TokenRules } from "@patina/api";
 import type { RowWrite } from "@patina/base";
 import { nodeOfKey, tokenId } from "@patina/security";
-import type { SqliteStore } from "@patina/store";
-import { z } from "zod";
-import { extensionFor, type WantedExtension } from "./extending.js";
 import {
-  deletion,
-  extensionDeletions,
-  extensionRows,
-  readExtension,
-  readRecords,
-  record,
-  timeMs,
-} from "./token-rows.js";
+  ACCESS_RECORDS,
+  type DetailsOf,
+  recordDeletion,
+  recordRow,
+  recordsById,
+  type SqliteStore,
+} from "@patina/store";
+import { extensionFor, type WantedExtension } from "./extending.js";
+import { extensionDeletions, extensionRows, readExtension } from "./token-rows.js";
 
-const JOIN = "join:";
+const JOIN = ACCESS_RECORDS.joinToken;
 /** Beyond that, the records of revoked tokens go, and then those that end first. */
 const RECORDS_MAX = 1000;
 
-const joinRecord = z.object({ expiresMs: timeMs, networks: z.array(z.string()), authority: z.string(), at: timeMs });
-
-type JoinRecord = z.infer<typeof joinRecord>;
+type JoinRecord = DetailsOf<typeof JOIN>;
 
 export interface JoinTokensParts {
   readonly store: Pick<SqliteStore, "read">;
@@ -63,7 +59,7 @@ export class JoinTokens implements JoinTokensPort {
     const { commit, rules } = this.#parts;
     const records = this.#records();
     const details = records.get(id) ?? { expiresMs, networks, authority, at: Math.floor(rules.wallMs()) };
-    if (!records.has(id)) await commit([...this.#makingRoom([...records.keys()]), record(JOIN + id, details)]);
+    if (!records.has(id)) await commit([...this.#makingRoom([...records.keys()]), recordRow(JOIN, [id], details)]);
     return this.#listed(id, details, this.#authorities());
   }
 
@@ -78,7 +74,7 @@ export class JoinTokens implements JoinTokensPort {
   }
 
   #records(): Map<string, JoinRecord> {
-    return readRecords(this.#parts.store, JOIN, joinRecord);
+    return recordsById(this.#parts.store, JOIN);
   }
 
   #authorities(): ReadonlySet<string> {
@@ -94,7 +90,7 @@ export class JoinTokens implements JoinTokensPort {
         .map(({ id }) => id),
     );
     return ids.flatMap((id) =>
-      staying.has(id) ? [] : [deletion(JOIN + id), ...extensionDeletions(this.#parts.store, id)],
+      staying.has(id) ? [] : [recordDeletion(JOIN, [id]), ...extensionDeletions(this.#parts.store, id)],
     );
   }
 

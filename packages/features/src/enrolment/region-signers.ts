@@ -3,28 +3,26 @@
  * a hint: a host checks the certificate at that URL.
  */
 import type { RowWrite } from "@patina/base";
-import { type Daemon, readRecords, recordDeletion, recordRow } from "@patina/daemon";
+import type { Daemon } from "@patina/daemon";
 import { hostId } from "@patina/security";
+import { ACCESS_RECORDS, recordDeletion, recordRow, recordsById } from "@patina/store";
 import { everySecondsAlone } from "@patina/system";
-import { z } from "zod";
 
-const SIGNER = "signer:";
+const SIGNER = ACCESS_RECORDS.signer;
 const LOOK_EVERY_SECONDS = 2;
-
-const signerRecord = z.object({ url: z.url({ protocol: /^https$/ }) });
 
 /** The URLs of the signers that this agent takes for running. */
 export function runningSigners(daemon: Daemon): string[] {
   const { store, access, config } = daemon;
   const running = new Set(daemon.members().flatMap(({ nodeId, state }) => (state === "alive" ? nodeId : [])));
-  return [...readRecords(store, SIGNER, signerRecord)].flatMap(([node, { url }]) =>
+  return [...recordsById(store, SIGNER)].flatMap(([node, { url }]) =>
     running.has(node) && !access.revocations.has(hostId(config.cluster.name, node)) ? url : [],
   );
 }
 
 /** Keeps this signer's record, also after a restore, until the agent stops. */
 export function announceSigner(daemon: Daemon): void {
-  if (!signerRecord.safeParse({ url: daemon.apiUrl }).success) return;
+  if (SIGNER.details.decode(SIGNER.details.encode({ url: daemon.apiUrl })) === undefined) return;
   const look = async (): Promise<void> => {
     const rows = daemon.hasSynced ? announcing(daemon) : [];
     const outcome = rows.length === 0 ? undefined : await daemon.write({ kind: "rows", rows });
@@ -36,9 +34,9 @@ export function announceSigner(daemon: Daemon): void {
 
 /** The records of evicted signers go only when one writes its own, so that two signers never undo each other's writes for long. */
 function announcing({ store, nodeId, apiUrl }: Daemon): RowWrite[] {
-  const records = readRecords(store, SIGNER, signerRecord);
+  const records = recordsById(store, SIGNER);
   if (records.get(nodeId)?.url === apiUrl) return [];
   const members = new Set([nodeId, ...store.members.roster()]);
   const gone = [...records.keys()].filter((node) => !members.has(node));
-  return [...gone.map((node) => recordDeletion(SIGNER + node)), recordRow(SIGNER + nodeId, { url: apiUrl })];
+  return [...gone.map((node) => recordDeletion(SIGNER, [node])), recordRow(SIGNER, [nodeId], { url: apiUrl })];
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { headsOf, hlcFromMs, must } from "@patina/base";
 import { type Manifest, prune, readLostWrites } from "@patina/checkpoint";
 import { hostId } from "@patina/security";
-import { TOKENS } from "@patina/store";
+import { ACCESS_RECORDS, TOKENS } from "@patina/store";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { CLUSTER, DAY, LoneRegion, type Member, MINUTE, rowsIn } from "../testing/lone-region.js";
 
@@ -154,7 +154,10 @@ describe("a member that only the store connects with another", () => {
   }
 
   function revokeOther(): void {
-    const revocation = { id: TOKENS.revoked + hostId(CLUSTER, OTHER), hash: JSON.stringify({ at: region.nowMs }) };
+    const revocation = {
+      id: ACCESS_RECORDS.revocation.key.of(hostId(CLUSTER, OTHER)),
+      hash: JSON.stringify({ at: region.nowMs }),
+    };
     region.member.commit({ table: TOKENS.table, values: revocation });
   }
 

@@ -15,8 +15,8 @@ import {
   readNewestManifests,
   tipsOf,
 } from "@patina/checkpoint";
-import type { SqliteStore } from "@patina/store";
-import { judgeBy, REVOKED_HOSTS, revokedHostsIn } from "../restoring/admission.js";
+import { HOST_REVOCATIONS, type SqliteStore } from "@patina/store";
+import { judgeBy, revokedHostsIn } from "../restoring/admission.js";
 import { CheckTurns } from "../schedule/check-turns.js";
 import { newestNotedMs } from "../schedule/noted.js";
 import { SharedRuns } from "../shared-runs.js";
@@ -186,7 +186,7 @@ export class LostWritesWatch {
     const refusalOf = judgeBy({
       clock: { nowMs, behindMs: 0 },
       hasMembers: false,
-      revoked: revokedHostsIn(store.read(REVOKED_HOSTS), store.cluster.name),
+      revoked: revokedHostsIn(store.read(HOST_REVOCATIONS), store.cluster.name),
       ended: (await authoritiesOf(objects, store.cluster.name)).ended,
     });
     const ownRows = [store.digest(), ...(this.#looked === undefined ? [this.#atStart.digest] : [])];

@@ -1,8 +1,17 @@
 /** Finds the tokens that are valid now, the drains and removals, and the events: they must not go back in time with the data. */
 import { PatinaClient } from "@patina/api/client";
 import { asAppError, Ranges, type RowWrite } from "@patina/base";
-import { EVENT_ROWS, eventRow, ORDERS, queryImage, TOKENS } from "@patina/store";
-import { REVOKED_HOSTS, type RevokedHost, revokedHostsIn } from "../restoring/admission.js";
+import {
+  ACCESS_RECORDS,
+  EVENT_ROWS,
+  eventRow,
+  HOST_REVOCATIONS,
+  recordKindOf,
+  ORDERS,
+  queryImage,
+  TOKENS,
+} from "@patina/store";
+import { type RevokedHost, revokedHostsIn } from "../restoring/admission.js";
 
 interface TokenRow {
   readonly values: RowWrite["values"];
@@ -46,12 +55,14 @@ export function validTokens(witnesses: readonly TokenWitness[]): RowWrite["value
   }
   return [...latest].flatMap(([id, row]) => {
     const isRevoked = witnesses.some((witness) => !witness.tokens.has(id) && holds(witness, row));
-    return isRevoked && !id.startsWith(TOKENS.revoked) ? [] : [row.values];
+    return isRevoked && recordKindOf(TOKENS.table, id)?.restore !== "in-any-copy" ? [] : [row.values];
   });
 }
 
 export function countTokens(database: string): number {
-  return Number(queryImage(database, `SELECT count(*) FROM ${TOKENS.rows} WHERE id NOT LIKE '%:%'`)[0]?.[0]);
+  return Number(
+    queryImage(database, `SELECT count(*) FROM ${TOKENS.rows} WHERE ${ACCESS_RECORDS.token.key.sql}`)[0]?.[0],
+  );
 }
 
 /** The orders in force. Of two copies of an order, the later one counts. None is dated after `nowMs`. */
@@ -97,7 +108,7 @@ export async function revokedHostsAt(api: string, cluster: string): Promise<Revo
   const client = new PatinaClient(api);
   try {
     if ((await client.query(HAS_TOKENS)).rows.length === 0) return [];
-    return revokedHostsIn((await client.query(REVOKED_HOSTS)).rows, cluster);
+    return revokedHostsIn((await client.query(HOST_REVOCATIONS)).rows, cluster);
   } catch (thrown) {
     if (asAppError(thrown).code === "agent-unreachable") return [];
     throw thrown;

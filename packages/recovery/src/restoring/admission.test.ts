@@ -14,6 +14,7 @@ import {
 import { fingerprintsOf, hostId } from "@patina/security";
 import { Issuer } from "@patina/security/testing";
 import {
+  ACCESS_RECORDS,
   adoptImage,
   describeImage,
   markFleet,
@@ -61,7 +62,7 @@ const trust = async (...authorities: string[]) =>
 function revocationOf(node: string): RowWrite {
   return {
     table: TOKENS.table,
-    values: { id: TOKENS.revoked + hostId(cluster, node), hash: JSON.stringify({ at: ++nowMs }) },
+    values: { id: ACCESS_RECORDS.revocation.key.of(hostId(cluster, node)), hash: JSON.stringify({ at: ++nowMs }) },
   };
 }
 

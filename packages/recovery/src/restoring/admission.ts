@@ -2,7 +2,6 @@
 import { type Hlc, hlcToMs, originNode } from "@patina/base";
 import { isFutureDated, type Manifest, OPENING } from "@patina/checkpoint";
 import { hostOf } from "@patina/security";
-import { TOKENS } from "@patina/store";
 
 export interface RevokedHost {
   readonly node: string;
@@ -21,13 +20,10 @@ export interface Admission {
   readonly ended: ReadonlyMap<string, number>;
 }
 
-/** For `revokedHostsIn`. Any member can write these rows, so their JSON may be invalid. */
-export const REVOKED_HOSTS = `SELECT id, json_extract(hash, '$.at'), origin FROM ${TOKENS.rows} JOIN _patina_origins ON idx = _patina_origin
-  WHERE id LIKE '${TOKENS.revoked}host:%' AND json_valid(hash)`;
-
+/** `rows` are those of `HOST_REVOCATIONS`. */
 export function revokedHostsIn(rows: readonly (readonly unknown[])[], cluster: string): RevokedHost[] {
   return rows.flatMap(([id, at, origin]) => {
-    const [host, atMs] = [hostOf(String(id).slice(TOKENS.revoked.length)), Number(at)];
+    const [host, atMs] = [hostOf(String(id)), Number(at)];
     return host?.cluster === cluster && atMs > 0 ? [{ node: host.node, atMs, by: originNode(String(origin)) }] : [];
   });
 }

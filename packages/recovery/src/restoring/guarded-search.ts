@@ -2,16 +2,8 @@
 import { AppError, type Hlc, must, originNode } from "@patina/base";
 import type { Branches, Chain, ChainSearch, Manifest } from "@patina/checkpoint";
 import { hostId } from "@patina/security";
-import { queryImage, TOKENS } from "@patina/store";
-import {
-  type Admission,
-  isAhead,
-  judgeBy,
-  latestStampMs,
-  REVOKED_HOSTS,
-  revokedHostsIn,
-  revokedSince,
-} from "./admission.js";
+import { HOST_REVOCATIONS, ACCESS_RECORDS, queryImage } from "@patina/store";
+import { type Admission, isAhead, judgeBy, latestStampMs, revokedHostsIn, revokedSince } from "./admission.js";
 
 export interface Guarding extends Omit<Admission, "hasMembers"> {
   readonly cluster: string;
@@ -51,7 +43,9 @@ export class GuardedSearch {
   /** The ids of the rows that revoke hosts. */
   get revocations(): ReadonlySet<string> {
     const { cluster, revoked } = this.#guarding;
-    return new Set([...revokedSince(revoked).keys()].map((node) => TOKENS.revoked + hostId(cluster, node)));
+    return new Set(
+      [...revokedSince(revoked).keys()].map((node) => ACCESS_RECORDS.revocation.key.of(hostId(cluster, node))),
+    );
   }
 
   /** Undefined if no further checkpoint is worth a try. */
@@ -82,7 +76,7 @@ export class GuardedSearch {
   /** Call it for each branch before they are merged: a host that hears of its revocation late records a later time. */
   learn(database: string): void {
     const { revoked, cluster } = this.#guarding;
-    const found = revokedHostsIn(queryImage(database, REVOKED_HOSTS), cluster);
+    const found = revokedHostsIn(queryImage(database, HOST_REVOCATIONS), cluster);
     this.#guarding = { ...this.#guarding, revoked: [...revoked, ...found] };
   }
 

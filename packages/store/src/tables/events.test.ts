@@ -1,11 +1,11 @@
 /** The record of events in a real database: its order, its limit, and what it leaves untouched. */
 import { afterAll, beforeEach, expect, test } from "vitest";
 import type { RowWrite } from "@patina/base";
+import { EVENT_TEXT_CHARS_MAX } from "../records/cluster-records.js";
 import type { SqliteStore } from "../sqlite-store.js";
 import { openStore, Scratch } from "../testing/scratch-store.js";
 import {
   EVENT_ROWS,
-  EVENT_TEXT_CHARS_MAX,
   eventEndRow,
   eventRow,
   EVENTS_MAX,

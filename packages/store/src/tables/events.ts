@@ -1,24 +1,17 @@
 /**
- * The record of who did what, as rows in the table of members. Every release replicates that table, and leaves it out of the data's digest,
- * so a restored region still has the digest of its checkpoint. Earlier releases take these rows for evicted strangers.
- *
- *   event/KEY           the operation has begun
- *   event/KEY/OUTCOME   it has ended so
- *
- * Several agents may serve one operation, and then write the same rows. Each outcome has its own row, so a late failure never replaces a
- * success. `db` has the details as JSON.
+ * The record of who did what: one row when an operation begins, and one for how it has ended. Several agents may serve one operation, and then
+ * write the same rows. Each outcome has its own row, so a late failure never replaces a success.
  */
 import type { RowWrite, SqlValue } from "@patina/base";
+import { type EventDetails, eventField as field, MEMBER_RECORDS } from "../records/cluster-records.js";
 import { rowsTable } from "./layout.js";
-import { EVENT_PREFIX, MEMBERS_TABLE_NAME } from "./members.js";
+import { MEMBERS_TABLE_NAME } from "./members.js";
 
 /** The first one counts if an operation has several. */
 export const EVENT_OUTCOMES = ["done", "failed", "interrupted"] as const;
 
 /** The events that a cluster keeps. Beyond that, the caller who has the most events of one action loses the oldest. */
 export const EVENTS_MAX = 2000;
-/** Longer texts are cut. */
-export const EVENT_TEXT_CHARS_MAX = 300;
 /** After a partition the record may be twice as long. Each new event then shortens it by this much. */
 const DROPPED_AT_ONCE_MAX = 50;
 
@@ -55,27 +48,24 @@ export interface EventFilter {
 
 type Read = (sql: string, params?: readonly SqlValue[]) => readonly (readonly unknown[])[];
 
-const ALL = `FROM ${rowsTable(MEMBERS_TABLE_NAME)} WHERE node > '${EVENT_PREFIX}' AND node < 'event0'`;
-const STARTS = `${ALL} AND node NOT GLOB '${EVENT_PREFIX}*/*'`;
-const ENDS = `SELECT node, db FROM ${rowsTable(MEMBERS_TABLE_NAME)} WHERE node > ? || '/' AND node < ? || '0'`;
-/** Any member can write these rows, and a bad one must not keep the others from being read. */
-const field = (name: string): string => `iif(json_valid(db), db ->> '$.${name}', NULL)`;
-/** The latest time that a date can have. */
-const TIME_MS_MAX = 8.64e15;
+const { event: START, eventEnd: END } = MEMBER_RECORDS;
+const ROWS = rowsTable(MEMBERS_TABLE_NAME);
+const STARTS = `FROM ${ROWS} WHERE ${START.key.sql}`;
+const ENDS = `SELECT node, db FROM ${ROWS} WHERE node > ? AND node < ?`;
 
 /** All rows of the record, for a restore, which carries them into the next generation with `eventRow`. */
-export const EVENT_ROWS = `SELECT node, db ${ALL}`;
+export const EVENT_ROWS = `SELECT node, db FROM ${ROWS} WHERE ${START.key.sql} OR ${END.key.sql}`;
 
 export function eventRow(id: string, details: string): RowWrite {
   return { table: MEMBERS_TABLE_NAME, values: { node: id, db: details, evicted: 1n } };
 }
 
-export function eventStartRow({ key, ...details }: EventStart): RowWrite {
-  return eventRow(EVENT_PREFIX + key, jsonOf(details));
+export function eventStartRow({ key, atMs, ...texts }: EventStart): RowWrite {
+  return eventRow(START.key.of(key), START.details.encode({ atMs, texts }));
 }
 
-export function eventEndRow(key: string, { outcome, ...details }: EventEnd): RowWrite {
-  return eventRow(`${EVENT_PREFIX}${key}/${outcome}`, jsonOf(details));
+export function eventEndRow(key: string, { outcome, atMs, ...texts }: EventEnd): RowWrite {
+  return eventRow(END.key.of(key, outcome), END.details.encode({ atMs, texts }));
 }
 
 /** The newest first. */
@@ -86,7 +76,7 @@ export function readEvents(read: Read, { sinceMs, action, limit }: EventFilter):
 }
 
 export function readEvent(read: Read, key: string): StoredEvent | undefined {
-  const [row] = read(`SELECT node, db FROM ${rowsTable(MEMBERS_TABLE_NAME)} WHERE node = ?`, [EVENT_PREFIX + key]);
+  const [row] = read(`SELECT node, db FROM ${ROWS} WHERE node = ?`, [START.key.of(key)]);
   return row && eventIn(read, row);
 }
 
@@ -98,35 +88,25 @@ export function surplusEvents(read: Read): RowWrite[] {
   const place = `row_number() OVER (PARTITION BY ${field("by")}, ${field("action")} ORDER BY ${field("atMs")} DESC, node)`;
   const sql = `SELECT node FROM (SELECT node, ${field("atMs")} AS at, ${place} AS place ${STARTS}) ORDER BY place DESC, at LIMIT ?`;
   return read(sql, [surplus])
-    .flatMap(([id]) => [id, ...read(ENDS, [String(id), String(id)]).map(([end]) => end)])
+    .flatMap(([id]) => [id, ...read(ENDS, END.key.boundsOf(keyIn(id))).map(([end]) => end)])
     .map((id) => ({ table: MEMBERS_TABLE_NAME, values: { node: String(id) }, deleted: true }));
 }
 
-function jsonOf({ atMs, ...texts }: { readonly atMs: number }): string {
-  const cut = (_: string, value: unknown): unknown =>
-    typeof value === "string" && value.length > EVENT_TEXT_CHARS_MAX
-      ? `${value.slice(0, EVENT_TEXT_CHARS_MAX - 1)}…`
-      : value;
-  return JSON.stringify({ atMs: Math.floor(atMs), ...texts }, cut);
+function keyIn(id: unknown): string {
+  return START.key.partsIn(String(id))?.[0] ?? "";
 }
 
 function eventIn(read: Read, [id, json]: readonly unknown[]): StoredEvent {
-  const { atMs, texts } = detailsIn(json);
+  const [key, { atMs, texts }] = [keyIn(id), detailsIn(json)];
   const { action = "", subject = "", by = "", user, from, agent, reason } = texts;
-  const ends = new Map(read(ENDS, [String(id), String(id)]).map(([endId, details]) => [endId, detailsIn(details)]));
+  const ends = new Map(read(ENDS, END.key.boundsOf(key)).map(([endId, details]) => [endId, detailsIn(details)]));
   const [end] = EVENT_OUTCOMES.flatMap((outcome) => {
-    const found = ends.get(`${String(id)}/${outcome}`);
+    const found = ends.get(END.key.of(key, outcome));
     return found === undefined ? [] : [{ outcome, atMs: found.atMs, detail: found.texts["detail"] }];
   });
-  return { key: String(id).slice(EVENT_PREFIX.length), atMs, action, subject, by, user, from, agent, reason, end };
+  return { key, atMs, action, subject, by, user, from, agent, reason, end };
 }
 
-function detailsIn(json: unknown): { atMs: number; texts: Partial<Record<string, string>> } {
-  try {
-    const { atMs, ...rest } = JSON.parse(String(json)) as Record<string, unknown>;
-    const texts = Object.entries(rest).filter((entry): entry is [string, string] => typeof entry[1] === "string");
-    return { atMs: Math.min(Math.max(Number(atMs) || 0, 0), TIME_MS_MAX), texts: Object.fromEntries(texts) };
-  } catch {
-    return { atMs: 0, texts: {} }; // As for `field`.
-  }
+function detailsIn(json: unknown): EventDetails {
+  return START.details.decode(String(json)) ?? { atMs: 0, texts: {} };
 }

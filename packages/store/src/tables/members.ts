@@ -3,12 +3,11 @@
  * anything else. Deletions that all of these copies hold may be forgotten. A node that is gone for good must be
  * evicted, since the others would wait for it for ever. If it returns, it enlists again.
  *
- * The row `NODE/gone` records a departure: `db` is `left` or `dead`, and empty after the node's return. Earlier releases
- * take such a row for an evicted stranger, and pass it on. The row `NODE/dropped` marks a node that ran at the checkpoint
- * from which this generation began, but not during the restore.
+ * The table also has departures and events: see `records/cluster-records.ts`.
  */
 import { type DbId, type Hlc, hlcToMs, must, type NodeId, type OriginId, originId, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
+import { MEMBER_RECORDS } from "../records/cluster-records.js";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
@@ -26,10 +25,13 @@ export const MEMBERS_TABLE: TableSchema = must(
 
 export const MEMBERS_TABLE_NAME = MEMBERS_TABLE.name;
 
-/** Rows with such a key are no members: see events.ts. */
-export const EVENT_PREFIX = "event/";
-const GONE = "/gone";
-const DROPPED = "/dropped";
+const {
+  event: EVENT,
+  eventEnd: EVENT_END,
+  member: MEMBER,
+  departure: DEPARTURE,
+  absentAtRestore: DROPPED,
+} = MEMBER_RECORDS;
 
 interface Enlisted {
   readonly db: DbId;
@@ -59,7 +61,10 @@ export class Members {
     const select = `SELECT node, db, evicted, _patina_hlc AS hlc FROM ${rowsTable(MEMBERS_TABLE.name)}`;
     this.#read = db.prepare(`${select} WHERE node = ?`).safeIntegers(true);
     this.#self = { ...self };
-    for (const row of db.prepare(`${select} WHERE node NOT GLOB '${EVENT_PREFIX}*'`).safeIntegers(true).all() as Row[])
+    for (const row of db
+      .prepare(`${select} WHERE NOT (${EVENT.key.sql} OR ${EVENT_END.key.sql})`)
+      .safeIntegers(true)
+      .all() as Row[])
       this.#put(row);
   }
 
@@ -70,7 +75,7 @@ export class Members {
 
   /** Call it after the row with this key has changed. */
   reload(node: string): void {
-    if (node.startsWith(EVENT_PREFIX)) return;
+    if ([EVENT, EVENT_END].some(({ key }) => key.partsIn(node) !== undefined)) return;
     const row = this.#read.get(node) as Row | undefined;
     this.#byNode.delete(node);
     this.#enlisted.delete(node);
@@ -115,18 +120,21 @@ export class Members {
   }
 
   evicted(): NodeId[] {
-    return [...this.#byNode.keys()].filter((node) => !this.#enlisted.has(node) && !node.includes("/")).sort();
+    return [...this.#byNode.keys()]
+      .filter((node) => !this.#enlisted.has(node) && MEMBER.key.partsIn(node) !== undefined)
+      .sort();
   }
 
   /** How and when the node went away; undefined if it has returned since, or never went. */
   departure(node: NodeId): { readonly how: "left" | "dead"; readonly hlc: Hlc } | undefined {
-    const row = this.#byNode.get(node + GONE);
-    return row?.db === "left" || row?.db === "dead" ? { how: row.db, hlc: row.hlc } : undefined;
+    const row = this.#byNode.get(DEPARTURE.key.of(node));
+    const how = row && DEPARTURE.details.decode(row.db);
+    return row && how && { how, hlc: row.hlc };
   }
 
   /** Whether the restore took the node off the list only because it did not run then. It may have enlisted since. */
   wasDropped(node: NodeId): boolean {
-    return this.#byNode.has(node + DROPPED);
+    return this.#byNode.has(DROPPED.key.of(node));
   }
 
   /** The stamp of the oldest enlistment that still holds; undefined without members. */
@@ -170,11 +178,14 @@ export class Members {
 
   /** The write that makes `wasDropped` true. */
   dropping(node: NodeId): RowWrite {
-    return { table: MEMBERS_TABLE.name, values: { node: node + DROPPED, db: "", evicted: 1n } };
+    return { table: MEMBERS_TABLE.name, values: { node: DROPPED.key.of(node), db: "", evicted: 1n } };
   }
 
   /** The write that records a departure, or without `how` a return. */
   departing(node: NodeId, how: "left" | "dead" | undefined): RowWrite {
-    return { table: MEMBERS_TABLE.name, values: { node: node + GONE, db: how ?? "", evicted: 1n } };
+    return {
+      table: MEMBERS_TABLE.name,
+      values: { node: DEPARTURE.key.of(node), db: DEPARTURE.details.encode(how), evicted: 1n },
+    };
   }
 }

@@ -1,7 +1,9 @@
 /** Drains and removals, in a replicated table: any agent takes an order, also for a worker that is down. */
 import { must, type RowWrite } from "@patina/base";
-import type { OrderKind, Orders } from "@patina/endpoints";
+import type { OrderDetails, OrderKind, Orders } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
+import { ORDER_RECORDS } from "../records/cluster-records.js";
+import type { Details } from "../records/kind.js";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
@@ -44,7 +46,10 @@ export class WorkerOrders {
 
   #put(rows: readonly unknown[]): void {
     for (const [worker, kind, detail, at] of rows as [string, OrderKind, string, number][])
-      this.#byWorker.set(worker, { ...this.#byWorker.get(worker), [kind]: { detail, atMs: Number(at) } });
+      this.#byWorker.set(worker, {
+        ...this.#byWorker.get(worker),
+        [kind]: { detail: detailsOf(kind)?.decode(detail), atMs: Number(at) },
+      });
   }
 
   /** The orders in force, by worker. */
@@ -56,11 +61,17 @@ export class WorkerOrders {
     return this.#byWorker.get(worker) ?? {};
   }
 
-  ordering(worker: string, kind: OrderKind, atMs: number, detail = ""): RowWrite {
+  ordering<Kind extends OrderKind>(worker: string, kind: Kind, atMs: number, details: OrderDetails[Kind]): RowWrite {
+    const detail = detailsOf(kind)?.encode(details) ?? "";
     return { table: ORDERS.table, values: { worker, kind, active: 1n, detail, at: BigInt(Math.floor(atMs)) } };
   }
 
   lifting(worker: string, kind: OrderKind, atMs: number): RowWrite {
     return { table: ORDERS.table, values: { worker, kind, active: 0n, detail: "", at: BigInt(Math.floor(atMs)) } };
   }
+}
+
+/** Undefined for an order of a later release. */
+function detailsOf(kind: string): Details<unknown> | undefined {
+  return Object.values(ORDER_RECORDS).find(({ key }) => key.partsIn(kind) !== undefined)?.details;
 }

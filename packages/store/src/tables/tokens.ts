@@ -17,10 +17,5 @@ export const TOKENS_TABLE: TableSchema = must(
   "a table",
 );
 
-/** Where the rows are written, where they are read, and how the ids of the records beside the tokens begin. */
-export const TOKENS = {
-  table: TOKENS_TABLE.name,
-  rows: rowsTable(TOKENS_TABLE.name),
-  origin: "origin:",
-  revoked: "revoked:",
-} as const;
+/** Where the rows are written, and where they are read. `records/access-records.ts` has their kinds. */
+export const TOKENS = { table: TOKENS_TABLE.name, rows: rowsTable(TOKENS_TABLE.name) } as const;

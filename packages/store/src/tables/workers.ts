@@ -1,11 +1,10 @@
 /**
  * The worker of each node, in a replicated row that the node writes itself. Members of the region find out from it whether a machine's
  * worker runs. Membership datagrams have no room for the name.
- *
- * The row `NODE/NAME` keeps a name that the node had before. Earlier releases take it for an evicted agent, whose worker is down.
  */
 import { must, type NodeId, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
+import { NAME_RECORDS } from "../records/cluster-records.js";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
@@ -67,12 +66,13 @@ export class Workers {
   naming(node: NodeId, worker: string): RowWrite[] {
     const before = this.all().get(node);
     if (before === worker) return [];
-    const former = before === undefined ? [] : [{ node: `${node}/${before}`, worker: before }];
+    const former = before === undefined ? [] : [{ node: NAME_RECORDS.formerName.key.of(node, before), worker: before }];
     return [{ node, worker }, ...former].map((values) => ({ table: WORKERS_TABLE.name, values }));
   }
 
   #put(key: string, worker: string): void {
-    if (key.includes("/")) return void this.#former.set(key, { node: key.slice(0, key.indexOf("/")), worker });
+    const [node] = NAME_RECORDS.formerName.key.partsIn(key) ?? [];
+    if (node !== undefined) return void this.#former.set(key, { node, worker });
     this.#present.set(key, worker);
     this.#nodesByName.set(worker, this.nodesNamed(worker).concat(key).sort());
   }

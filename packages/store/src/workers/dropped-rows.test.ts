@@ -104,8 +104,8 @@ test.each([false, true])("a late write of a removed host costs its successor no 
   const { node } = other.owners.self;
   write(other, other.workers.naming(node, "x"));
   const removal = [
-    host.orders.ordering("x", "removal", 2000, node),
-    host.orders.ordering("x", `clearing/${node}`, 2000),
+    host.orders.ordering("x", "removal", 2000, [node]),
+    host.orders.ordering("x", `clearing/${node}`, 2000, undefined),
   ];
   const unsent = [writeAlone(host, removal, 2000), writeAlone(host, ownedBy("w"), 3000)];
   write(other, ownedBy("x"), 4000);

@@ -5,6 +5,7 @@
 import { type Hlc, holds, originNode, type RowWrite, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { StoreContext } from "../engine.js";
+import { DROP_HASH_CHARS, ORDER_RECORDS } from "../records/cluster-records.js";
 import { forgetKept, keep, type KeptRow, keptRows } from "../rows/kept-rows.js";
 import { decodeKey, decodeState, encodeKey, encodeState, hashOf, rowId } from "../rows/row-codec.js";
 import type { Clock, TableRows } from "../rows/rows.js";
@@ -17,7 +18,7 @@ import { deletionOf, type WorkerRow, type WorkerRows, writableOf } from "./worke
 interface DropRecord {
   readonly hlc: Hlc;
   /** The nodes of the hosts whose rows it has dropped. */
-  readonly nodes: string;
+  readonly nodes: readonly string[];
   readonly hashes: ReadonlySet<string>;
 }
 
@@ -26,13 +27,12 @@ export interface Rescue {
   readonly write: RowWrite;
 }
 
-/** 36 bits. A user's deletion passes for a guess once in 14 million times, with a full record. */
-const HASH_CHARS = 6;
-const RECORDS = `SELECT _patina_hlc, detail FROM ${ORDERS.rows} WHERE kind > 'dropped/' AND kind < 'dropped0'`;
+const { drop: DROP, removal: REMOVAL, clearing: CLEARING } = ORDER_RECORDS;
+const RECORDS = `SELECT _patina_hlc, detail FROM ${ORDERS.rows} WHERE ${DROP.key.sql}`;
 /** Finds a row if an operator removed a node before `@kept`, and the node wrote at `@written` before it had obeyed. */
 const REMOVED_BETWEEN = `SELECT 1 FROM ${ORDERS.rows} AS removal JOIN ${ORDERS.rows} AS clearing USING (worker)
-  WHERE worker = @worker AND removal.kind = 'removal' AND removal.active AND instr(removal.detail, @node) AND removal._patina_hlc < @kept
-    AND clearing.kind = 'clearing/' || @node AND (clearing.active OR clearing._patina_hlc > @written)`;
+  WHERE worker = @worker AND removal.kind = '${REMOVAL.key.of()}' AND removal.active AND instr(removal.detail, @node) AND removal._patina_hlc < @kept
+    AND clearing.kind = @clearing AND (clearing.active OR clearing._patina_hlc > @written)`;
 
 export class DroppedRows {
   readonly #context: StoreContext;
@@ -51,9 +51,12 @@ export class DroppedRows {
   dropping(worker: string, rows: readonly WorkerRow[]): RowWrite[] {
     if (rows.length === 0) return [];
     const { self, origins } = this.#context;
-    const kind = `dropped/${self}:${origins.holding(self).head}`;
-    const detail = `${[...new Set(rows.flatMap(({ claimants }) => claimants))].join()} ${rows.map(({ table, keyValues }) => hashKey(table, encodeKey(keyValues))).join("")}`;
-    // It is no order in force, so agents do not keep it in memory.
+    const kind = DROP.key.of(`${self}:${origins.holding(self).head}`);
+    const nodes = [...new Set(rows.flatMap(({ claimants }) => claimants))];
+    const detail = DROP.details.encode({
+      nodes,
+      hashes: rows.map(({ table, keyValues }) => hashKey(table, encodeKey(keyValues))),
+    });
     return [{ table: ORDERS.table, values: { worker, kind, active: 0n, detail } }, ...rows.map(deletionOf)];
   }
 
@@ -151,7 +154,11 @@ export class DroppedRows {
     const node = originNode(origins.originOf(last.origin));
     const worker = this.#names.all().get(node);
     if (worker === undefined || node === owners.self.node || rows.table.ownerIndex === -1) return false;
-    if (plain.prepare(REMOVED_BETWEEN).get({ worker, node, kept: kept.hlc, written: last.hlc }) !== undefined)
+    if (
+      plain
+        .prepare(REMOVED_BETWEEN)
+        .get({ worker, node, clearing: CLEARING.key.of(node), kept: kept.hlc, written: last.hlc }) !== undefined
+    )
       return true;
     // An older host of this name takes its machines back together with the name.
     if (worker === owners.self.worker || rows.tombstone(kept.key) !== undefined) return false;
@@ -164,8 +171,8 @@ export class DroppedRows {
   #records(condition: string, value: SqlValue): DropRecord[] {
     const statement = this.#context.plain.prepare(`${RECORDS} AND ${condition} ORDER BY _patina_hlc`);
     return (statement.raw().safeIntegers(true).all(value) as [Hlc, string][]).map(([hlc, detail]) => {
-      const [nodes = "", text = ""] = detail.split(" ");
-      return { hlc, nodes, hashes: new Set(text.match(new RegExp(`.{${HASH_CHARS}}`, "g"))) };
+      const { nodes = [], hashes } = DROP.details.decode(detail) ?? {};
+      return { hlc, nodes, hashes: new Set(hashes) };
     });
   }
 }
@@ -177,5 +184,5 @@ function valuesOf(rows: TableRows, { key, state }: KeptRow): RowWrite["values"] 
 function hashKey(table: string, key: Uint8Array): string {
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64BE(hashOf(Buffer.from(rowId(table, key))));
-  return bytes.toString("base64").slice(0, HASH_CHARS);
+  return bytes.toString("base64").slice(0, DROP_HASH_CHARS);
 }

@@ -3,7 +3,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { text as textOf } from "node:stream/consumers";
+import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf } from "@patina/base";
+import { API } from "@patina/contract";
 import { localConfigOf } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
 import { GLOBAL_CLUSTER } from "@patina/operator";
@@ -44,6 +46,7 @@ interface JoinFlags {
 type Joined = Installed & { readonly cluster: string };
 
 const WAIT_MS = 300_000;
+const READINESS_WITHIN_MS = 3000;
 const URL_START = /^[a-z]+:\/\//i;
 
 export function addJoin(program: Command): void {
@@ -62,7 +65,7 @@ export function addJoin(program: Command): void {
     .addOption(
       new Option(
         "--wait <time>",
-        "with URLs: how long to try signers that do not answer, or an address that a member still has",
+        "with URLs: how long to wait for signers, for the clock, and for a name or an address that a member still has",
       )
         .argParser(duration)
         .default(WAIT_MS, "5m"),
@@ -97,8 +100,9 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   const registrar = installRegisterFlags(cluster, etc, words);
   if (!start) return;
   if (hasSystemd()) {
+    note("Starting the agent. It may wait for the cluster's data, or for a former host to give up its name.");
     const service = startService(cluster, { etc, data }, { isNew, registrar }, process.env);
-    note(`${service} runs. /readyz says when it has the cluster's data.`);
+    note(`${service} ${await standingOf(resolve(data, cluster, "api.sock"))}`);
     if (registrar !== "none") note(`\`journalctl -u patina-register@${cluster}\` has the registrar's log.`);
     return;
   }
@@ -113,6 +117,15 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   }
   note("There is no systemd here, so the agent runs until this command ends.");
   await keepAgentRunning(config);
+}
+
+/** The unit's start ends after half a minute, and a name may take a whole one. */
+async function standingOf(socket: string): Promise<string> {
+  const client = new PatinaClient(`unix:${socket}`, { timeoutMs: READINESS_WITHIN_MS });
+  const readiness = await client.call(API.getReadiness).catch(() => undefined); // Its socket may be elsewhere.
+  if (readiness?.ready === true) return "runs, and is ready.";
+  const why = readiness === undefined ? "" : `, and is not ready yet: ${readiness.reasons?.join("; ")}`;
+  return `runs${why}. /readyz says when it is ready.`;
 }
 
 async function installFromFile([file = "", ...more]: readonly string[], flags: JoinFlags): Promise<Joined> {

@@ -1,10 +1,10 @@
 /** Hosts that enrol with a token at a region's signer, without a global tier. `enrol.proof.test.ts` follows them through time. */
 import { once } from "node:events";
-import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { createServer as createTlsServer } from "node:tls";
-import { must } from "@patina/base";
+import { EXIT, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { callSigner } from "@patina/daemon";
 import { issueClient, openAuthorityDir } from "@patina/provisioning";
@@ -21,7 +21,7 @@ import {
   signJoinToken,
 } from "@patina/security";
 import { newNodeId } from "@patina/system";
-import { type Fleet, type Host, outputOf, runPatina, until, untilJoined } from "@patina/testkit";
+import { type Fleet, type Host, outputOf, PATINA, runPatina, until, untilJoined } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { certificateOf, enrol, joinToken, keyFileOf } from "../testing/enrolling.js";
 import { startQuietFleet } from "../testing/fleets.js";
@@ -201,6 +201,55 @@ test("a new host waits for the address of one that has just crashed", async () =
   await outputOf(enrol(host, signer, token));
   expect(nodeOf(host)).not.toBe(former);
   await fleet.discard(host);
+});
+
+/** Joins as a start script does, and returns once the command has said that it waits. */
+async function joinWaiting(host: Host, name: string, reason: string): Promise<() => Promise<unknown>> {
+  const flags = ["--token", token, "--name", name, "--address", host.address, "--etc", host.etc, "--data", host.disk];
+  const joining = host.startService("join", [process.execPath, PATINA, "join", signer.api, ...flags, "--no-start"]);
+  onTestFinished(async () => joining.stop());
+  await until(
+    () => `join waits: ${joining.log()}`,
+    () => joining.log().includes("Trying again"),
+  );
+  expect(joining.log()).toContain(reason);
+  return async () =>
+    until(
+      () => `it has joined: ${joining.log()}`,
+      () => joining.log().includes(`is the worker ${name}`),
+      60_000,
+    );
+}
+
+test("a copy of a running host is refused, and a host that has moved, or takes a name, gets in after waiting", async () => {
+  const [original, copy] = [fleet.blankHost("iad"), fleet.blankHost("iad")];
+  await outputOf(enrol(original, signer, token));
+  await original.start();
+  await untilJoined([signer, worker, original]);
+  cpSync(join(original.disk, "iad", "tls"), join(copy.disk, "iad", "tls"), { recursive: true });
+  const refused = await copy.join(signer.api, "--token", token, "--name", "other", "--wait", "0");
+  expect(refused).toMatchObject({
+    status: EXIT.conflict,
+    stderr: expect.stringMatching(/copied disk[^]*delete its data/),
+  });
+  expect([certificateOf(copy).raw, existsSync(copy.config)]).toEqual([certificateOf(original).raw, false]);
+
+  const untilNamed = await joinWaiting(fleet.blankHost("iad"), original.name, `has the name ${original.name}`);
+  const untilMoved = await joinWaiting(copy, "moved", "copied disk");
+  await original.stop();
+  await untilNamed();
+  await untilMoved();
+  expect(nodeOf(copy)).toBe(nodeOf(original));
+  await fleet.discard(original);
+});
+
+test("a host waits for a clock that is behind the signer's certificate", async () => {
+  const host = fleet.blankHost("iad");
+  await host.setClock({ hours: -24 * 400 });
+  const untilEnrolled = await joinWaiting(host, host.name, "Check this host's clock");
+  await host.correctClock();
+  await untilEnrolled();
+  expect(existsSync(host.config)).toBe(true);
 });
 
 test("only an enrolled host renews, and a signer's key makes no operator", async () => {

@@ -88,8 +88,8 @@ function signerOf(
   leaf: X509Certificate | undefined,
   { url, region, authorityKeys, isRevoked }: SignerCall,
 ): X509Certificate {
-  const refuse = (why: string, hint: string): AppError =>
-    new AppError("signer-untrusted", `${url} ${why}, so nothing was sent to it`, { hint });
+  const refuse = (why: string, hint: string, details?: Record<string, string>): AppError =>
+    new AppError("signer-untrusted", `${url} ${why}, so nothing was sent to it`, { hint, ...(details && { details }) });
   const name = leaf && memberNameOf(leaf);
   const elsewhere = `Name a signer of ${region}: \`patina fleet list\` shows them.`;
   if (leaf === undefined || name?.cluster !== region) throw refuse(`is no agent of ${region}`, elsewhere);
@@ -100,8 +100,10 @@ function signerOf(
   }
   if (isRevoked?.(name.node) === true) throw refuse("was revoked", elsewhere);
   const { wallMs } = systemNow();
-  if (wallMs >= Date.parse(leaf.validFrom) && wallMs < expiryOf(leaf)) return leaf;
-  throw refuse(`has a certificate for ${leaf.validFrom} to ${leaf.validTo}`, "Check this host's clock.");
+  const isEarly = wallMs < Date.parse(leaf.validFrom);
+  if (!isEarly && wallMs < expiryOf(leaf)) return leaf;
+  const details = isEarly ? { clock: "behind" } : undefined;
+  throw refuse(`has a certificate for ${leaf.validFrom} to ${leaf.validTo}`, "Check this host's clock.", details);
 }
 
 async function post(socket: TLSSocket, host: string, { url, path }: SignerCall, body: string): Promise<unknown> {

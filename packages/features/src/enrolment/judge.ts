@@ -79,10 +79,19 @@ export function checkFree(
   if (namesake === undefined) return;
   throw new AppError("name-taken", `the worker at ${namesake.address ?? "another host"} has the name ${name}`, {
     hint: `Choose another with --name. ${gone}`,
+    details: mayEnd(namesake),
   });
 }
 
-/** A member may have crashed a moment ago, so the host may wait for its address. The hosts of the fleet's list keep theirs. */
+/** The refusal of a host whose node runs at the address `elsewhere`. That one may be shutting down, so the host may wait. */
+export function copiedDisk(node: NodeId, elsewhere: string): AppError {
+  return new AppError("address-refused", `this host has a copied disk: its node ${node} runs at ${elsewhere}`, {
+    hint: "Stop this host's agent, delete its data directory, and join with a --name of its own. Make images before `patina join`. If this host has only changed its address, stop its agent and join again.",
+    details: { member: node },
+  });
+}
+
+/** A member may be shutting down, or have crashed a moment ago, so the host may wait. The hosts of the fleet's list keep what they have. */
 function mayEnd({ node }: Holder): Record<string, string> {
   return node === undefined ? {} : { member: node };
 }

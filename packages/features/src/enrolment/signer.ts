@@ -35,9 +35,11 @@ import {
   checkRenewal,
   checkReturn,
   checkToken,
+  copiedDisk,
   type Holder,
   type Trust,
 } from "./judge.js";
+import { nodeAt } from "./node-at.js";
 import { announceSigner, runningSigners } from "./region-signers.js";
 import { isDue, validityAt } from "./schedule.js";
 
@@ -107,6 +109,7 @@ export class Signer {
     refuseExpired({ ...token, expiresMs: this.#daemon.access.joinTokens.endOf(token) }, trust.nowMs);
     checkNotRevoked(node, trust);
     checkAddress(address, await ipsOf(address), from, token.networks);
+    await this.#checkNoCopy(application, from);
     const { authority, fleet, keys } = await this.#read();
     this.#reserve(application, fleet);
     const certificate = await certify(authority, node, [address], publicKey);
@@ -148,6 +151,19 @@ export class Signer {
       .catch((err: unknown) => log.warn({ err, token: id }, "cannot record a join token"));
   }
 
+  /**
+   * Membership alone cannot tell a copy: the agent of a host that has a new address still announces the old one. So the node has to
+   * answer there.
+   */
+  async #checkNoCopy({ node, address }: Application, from: string): Promise<void> {
+    const member = this.#daemon.members().find(({ nodeId }) => nodeId === node);
+    const heardAt = member && isRunning(member) ? hostOf(member.meta.api) : undefined;
+    if (member === undefined || heardAt === undefined || heardAt === address) return;
+    const own = [from, ...(await ipsOf(address))];
+    if ((await ipsOf(heardAt)).some((ip) => own.includes(ip))) return;
+    if ((await nodeAt(member.meta.api)) === node) throw copiedDisk(node, heardAt);
+  }
+
   async #checkReturn(node: NodeId, leaf: X509Certificate, from: string, fleet: Fleet): Promise<void> {
     const { store, access } = this.#daemon;
     const address = canonicalHost(hostNamesOf(leaf)[0] ?? "") ?? "";
@@ -169,7 +185,7 @@ export class Signer {
     const { store, agent, config } = this.#daemon;
     const workers = store.workers.all();
     const members = this.#daemon.members();
-    const running = members.filter(({ state }) => state === "alive" || state === "suspect");
+    const running = members.filter(isRunning);
     const gone = new Set(members.filter((member) => !running.includes(member)).map(({ nodeId }) => nodeId));
     return [
       ...machines.map((each) => ({
@@ -224,6 +240,10 @@ function trustOf({ config, credentials, access }: Daemon): Trust {
     isRevoked: (id) => access.revocations.has(id),
     nowMs: systemNow().wallMs,
   };
+}
+
+function isRunning({ state }: { readonly state: string }): boolean {
+  return state === "alive" || state === "suspect";
 }
 
 function callerOf(c: Context): string {

@@ -45,7 +45,7 @@ export interface Enrolment extends Directories {
   readonly hostname: string;
   /** Default: the one given to an earlier `join`, or else the address from which it reaches the signer. */
   readonly address: string | undefined;
-  /** For how long signers that do not answer are tried again. */
+  /** For how long it waits for signers, for its clock, and for a name or an address that a member still has. */
   readonly waitMs: number;
   readonly tell: (text: string) => void;
 }
@@ -94,7 +94,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & { readonl
   let accepted: Accepted;
   try {
     // Only a signer knows whether an expired token was extended.
-    accepted = await askUntil({ ...enrolment, waitMs: isMember ? 0 : enrolment.waitMs }, applicant);
+    accepted = await askUntil(enrolment, applicant, isMember ? isHeldByMember : mayPass);
   } catch (thrown) {
     // The same line may run at every boot, long after its token has ended. The agent then renews even an expired certificate.
     const { code, message } = asAppError(thrown);
@@ -158,9 +158,14 @@ function addressOf(enrolment: Enrolment, home: string): string | undefined {
 }
 
 /** Pauses grow and are random, so that a group of hosts does not meet a returning signer at once. */
-async function askUntil({ urls, token, waitMs, tell }: Enrolment, applicant: Applicant): Promise<Accepted> {
+async function askUntil(
+  { urls, token, waitMs, tell }: Enrolment,
+  applicant: Applicant,
+  isAwaited: (error: AppError) => boolean,
+): Promise<Accepted> {
   const rng = new Rng(newSeed());
   const endMs = systemNow().monotonicMs + waitMs;
+  let told: ErrorCode | undefined;
   for (let pauseMs = RETRY_FIRST_MS; ; pauseMs = Math.min(RETRY_MAX_MS, pauseMs * 2)) {
     const errors: AppError[] = [];
     for (const url of urls) {
@@ -170,19 +175,28 @@ async function askUntil({ urls, token, waitMs, tell }: Enrolment, applicant: App
         const error = asAppError(thrown);
         if (!OF_ONE_SIGNER.has(error.code) && !isHeldByMember(error)) throw error;
         errors.push(error);
+        // Another signer could only agree because it does not hear that member.
+        if (isHeldByMember(error)) break;
       }
     }
-    const passing = errors.find((error) => PASSING.has(error.code) || isHeldByMember(error));
+    const passing = errors.find(isHeldByMember) ?? errors.find(mayPass);
     const leftMs = endMs - systemNow().monotonicMs;
-    if (passing === undefined || leftMs <= 0) throw asAppError(passing ?? errors[0]);
-    if (pauseMs === RETRY_FIRST_MS) tell(`${passing.message}. Trying again for ${Math.ceil(leftMs / 1000)} s.`);
+    if (passing === undefined || !isAwaited(passing) || leftMs <= 0) throw asAppError(passing ?? errors[0]);
+    if (passing.code !== told)
+      tell(`${passing.message}. Trying again for ${Math.ceil(leftMs / 1000)} s. ${passing.hint ?? ""}`.trimEnd());
+    told = passing.code;
     await delay(Math.min(leftMs, pauseMs * (0.5 + rng.float() / 2)));
   }
 }
 
-/** The address becomes free when the region notices that the member which had it has died. */
+/** A host that has just booted may not have set its clock yet. */
+function mayPass(error: AppError): boolean {
+  return PASSING.has(error.code) || isHeldByMember(error) || error.details?.["clock"] === "behind";
+}
+
+/** A name, an address or a node becomes free when the member that has it stops, or the region notices its death. */
 function isHeldByMember({ code, details }: AppError): boolean {
-  return code === "address-refused" && details?.["member"] !== undefined;
+  return (code === "address-refused" || code === "name-taken") && details?.["member"] !== undefined;
 }
 
 async function ask(url: string, text: string, { token, key, name, address: wanted }: Applicant): Promise<Accepted> {

@@ -109,6 +109,7 @@ export class AgentDriver {
     | "reachable"
     | "hasSynced"
     | "freshness"
+    | "lapses"
     | "isJoining"
     | "isUnconfirmed"
     | "defersWrites"

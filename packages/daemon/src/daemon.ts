@@ -99,6 +99,11 @@ export class Daemon {
     return this.#driver.agent.freshness;
   }
 
+  /** The lapses of leases that members cannot write, and tell each other instead. */
+  get lapses(): AgentDriver["agent"]["lapses"] {
+    return this.#driver.agent.lapses;
+  }
+
   /** Whether the changes that a member made before it joined, or returned, have arrived. */
   hasCaughtUpWith(node: string): boolean {
     return this.#driver.agent.hasCaughtUpWith(node);

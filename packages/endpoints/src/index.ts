@@ -62,7 +62,14 @@ export {
   withTrustedCopies,
 } from "./move-notes.js";
 export { isFailing, type Bar, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
-export { RegistrarLeases, type RegistrarReport, type RegistrarState, reportIn } from "./registrar-leases.js";
+export {
+  RegistrarLeases,
+  UnwrittenLapses,
+  WORKER_SOURCES,
+  type RegistrarReport,
+  type RegistrarState,
+  reportIn,
+} from "./registrar-leases.js";
 export { type AgentSeen, HOST_STATES, type HostState, isHeard } from "./host-states.js";
 export { type Roll, ROLL_CALL, RollCall, Rolls } from "./roll-call.js";
 export { type Absence, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";

@@ -1,6 +1,12 @@
 /** When an agent tells its region about a registrar. */
 import { expect, test } from "vitest";
-import { LEASE_TICKS, RegistrarLeases, type RegistrarState } from "./registrar-leases.js";
+import {
+  GATHER_TICKS,
+  LEASE_TICKS,
+  RegistrarLeases,
+  type RegistrarState,
+  UnwrittenLapses,
+} from "./registrar-leases.js";
 
 const WELL = { failing: {}, problems: [] };
 const running: RegistrarState = { source: "file", isLapsed: false, boot: "b1", report: JSON.stringify(WELL) };
@@ -40,4 +46,24 @@ test("after a restart of the agent a running registrar has time to return, and a
 
 test("after a reboot a registrar is silent at once", () => {
   expect(new RegistrarLeases("b2").due([running])).toEqual([lapsed]);
+});
+
+test("a lapse on a full disk is told, and written only if it outlasts the disk's return by a lease's time", () => {
+  const leases = new RegistrarLeases("b1");
+  expect(leases.unwritten([running])).toEqual({ leases: 0, isPartial: true });
+  for (let n = 0; n <= LEASE_TICKS; n++) leases.tick(true);
+  expect(tick(leases, LEASE_TICKS).due([running])).toEqual([]);
+  expect(leases.unwritten([running])).toEqual({ leases: 0b10, isPartial: false });
+  expect(tick(leases, 1).due([running])).toEqual([lapsed]);
+  expect(leases.unwritten([lapsed])).toEqual({ leases: 0, isPartial: false });
+});
+
+test("an unwritten lapse counts for its own sources after a moment, unless more than half of the hosts report one", () => {
+  const [lapses, hosts] = [new UnwrittenLapses(), new Set(["a", "b"])];
+  const countedIn = (ticks: number, reports: Record<string, number>): unknown[] =>
+    Array.from({ length: ticks }, () => [...lapses.tick(new Map(Object.entries(reports)), hosts)]).flat();
+  const once = [["a", ["docker", "consul"]]];
+  expect(countedIn(GATHER_TICKS + 1, { a: 0b101 })).toEqual(once);
+  expect(countedIn(100, { a: 0b101, b: 1 })).toEqual([]);
+  expect(countedIn(LEASE_TICKS, { a: 0b101 })).toEqual(once);
 });

@@ -54,6 +54,7 @@ const OPTIONAL_KINDS = [
   "differs",
   "mark-want",
   "mark",
+  "lapses",
 ] as const;
 const OPTIONAL_FROM = 128;
 
@@ -138,6 +139,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
       return writeNodes(writeNodes(writer, frame.reached), frame.unreached).done();
     case "mark-want":
     case "mark":
+    case "lapses":
       return writeMarkFrame(writer, frame).done();
     default:
       return unreachable(frame);
@@ -236,6 +238,7 @@ function readBody(kind: Frame["kind"] | undefined, reader: ByteReader, config: G
       return { kind, reached: readNodes(reader), unreached: readNodes(reader) };
     case "mark-want":
     case "mark":
+    case "lapses":
       return readMarkFrame(kind, reader);
     case undefined:
       throw new MalformedError("unknown frame type");

@@ -181,10 +181,27 @@ describe("frames", () => {
         stamp: 5,
         isStale: true,
         isStuck: false,
+        lapses: { leases: 0, isPartial: false },
         marks: [{ origin, head: 7, ageMs: 9, isLate: true }],
         heads: new Map([[origin, 8]]),
       },
       `8a050101${origin}07090101${origin}08`,
+    ],
+    [
+      {
+        kind: "mark",
+        stamp: 5,
+        isStale: false,
+        isStuck: true,
+        lapses: { leases: 0b101, isPartial: true },
+        marks: [],
+        heads: new Map(),
+      },
+      "8a052e0000",
+    ],
+    [
+      { kind: "lapses", stamp: 5, lapses: [{ node: origin.slice(0, 32), leases: 2, ageMs: 9 }] },
+      `8b0501${origin.slice(0, 32)}0209`,
     ],
     [{ kind: "links", links: [{ origin, version: 3, chain: 4n }] }, `8601${origin}030000000000000004`],
   ];

@@ -138,9 +138,27 @@ export type Frame =
       readonly stamp: number;
       readonly isStale: boolean;
       readonly isStuck: boolean;
+      readonly lapses: LapseReport;
       readonly marks: readonly Mark[];
       readonly heads: Heads;
-    };
+    }
+  /** Follows a `mark` in a large cluster, with the lapses of other members. */
+  | { readonly kind: "lapses"; readonly stamp: number; readonly lapses: readonly ToldLapse[] };
+
+/** The sender's leases that have lapsed, while its copy still calls them running. */
+export interface LapseReport {
+  /** One bit for each of three leases. */
+  readonly leases: number;
+  /** The sender has just started, so a lapse that it has told before may still hold. */
+  readonly isPartial: boolean;
+}
+
+/** The `leases` of another member's report, which it made `ageMs` ago. */
+export interface ToldLapse {
+  readonly node: NodeId;
+  readonly leases: number;
+  readonly ageMs: number;
+}
 
 /** An optional frame of a newer release. */
 export interface UnknownFrame {

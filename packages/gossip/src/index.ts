@@ -3,7 +3,18 @@ export { AntiEntropy } from "./anti-entropy.js";
 export { Broadcast, type BroadcastStep, packChanges } from "./broadcast.js";
 export { RateLimit } from "./rate-limit.js";
 export { defaultGossipConfig, type GossipConfig, testGossipConfig } from "./config.js";
-export type { Frame, OriginLink, Mark, OriginRanges, Report, SnapshotPiece, Start, UnknownFrame } from "./frame.js";
+export type {
+  Frame,
+  OriginLink,
+  LapseReport,
+  ToldLapse,
+  Mark,
+  OriginRanges,
+  Report,
+  SnapshotPiece,
+  Start,
+  UnknownFrame,
+} from "./frame.js";
 export {
   decodeFrame,
   encodeFrame,
@@ -30,4 +41,4 @@ export {
 export { SeenCache } from "./seen-cache.js";
 export { Stability } from "./stability.js";
 export { Topology } from "./topology.js";
-export { MARKS_MAX } from "./mark-codec.js";
+export { LAPSES_MAX, MARKS_MAX } from "./mark-codec.js";

@@ -137,6 +137,10 @@ export class Agent {
     return this.#marks.freshness;
   }
 
+  get lapses(): Pick<Marks["lapses"], "asked" | "heard" | "own"> {
+    return this.#marks.lapses;
+  }
+
   hasCaughtUpWith(node: NodeId): boolean {
     return this.#marks.hasCaughtUpWith(node);
   }
@@ -375,7 +379,8 @@ export class Agent {
       default: {
         const heard = this.#nameConflicts.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
         if (frame.kind === "mark-want") return [...heard, ...this.#marks.answer(from, frame, now)];
-        if (frame.kind === "mark") return [...heard, ...this.#marks.onMark(from, frame, now)];
+        if (frame.kind === "mark" || frame.kind === "lapses")
+          return [...heard, ...this.#marks.onAnswer(from, frame, now)];
         if (frame.kind === "holdings" || frame.kind === "recent") this.#joining.onHoldings(frame.holdings);
         if (frame.kind === "piece" || frame.kind === "snapshot") this.#marks.noteCopied(now);
         return [...heard, ...this.#replicate(this.#replica.onFrame(from, frame, now)), ...this.#releaseWrites(now)];

@@ -66,6 +66,10 @@ export class SingleThread {
     return this.#agent.hasCaughtUpWith(node);
   }
 
+  get lapses(): Agent["lapses"] {
+    return this.#agent.lapses;
+  }
+
   get freshness(): Agent["freshness"] {
     return this.#agent.freshness;
   }

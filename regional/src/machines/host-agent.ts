@@ -9,6 +9,7 @@ export interface HostAgent extends Pick<
   | "guardWrites"
   | "hasCaughtUpWith"
   | "hasSynced"
+  | "lapses"
   | "lookAtFault"
   | "members"
   | "nodeId"

@@ -4,10 +4,12 @@ import {
   areAutoRemoved,
   type Bar,
   type DownWorkers,
+  HOST_STATES,
   type MachineRow,
   NO_WORKER,
   orderedBar,
   type Out,
+  type RegistrarState,
   reportIn,
   rowPrefix,
   silentPrefixes,
@@ -45,6 +47,8 @@ export class Vouching {
   readonly #registered = new Map<string, Registered>();
   readonly #listeners = new Set<(workers: readonly string[] | undefined) => void>();
   #barred: readonly string[] | undefined;
+  /** By worker, the sources whose lapse its agent could not write. */
+  #unwritten: ReadonlyMap<string, readonly string[]> = new Map();
 
   constructor(
     daemon: Pick<HostAgent, "store" | "onEvent" | "hasSynced" | "now">,
@@ -79,6 +83,31 @@ export class Vouching {
   /** The listener is called with the workers whose machines may have changed their health, or with undefined for all. */
   onChanged(listener: (workers: readonly string[] | undefined) => void): void {
     this.#listeners.add(listener);
+  }
+
+  /** Takes the unwritten lapses by node. A former or waiting host says nothing about the registrars of its name's holder. */
+  noteLapses(lapses: ReadonlyMap<string, readonly string[]>): void {
+    const before = this.#unwritten;
+    const held = [...lapses].flatMap(([node, sources]) => {
+      const worker = this.#store.workers.all().get(node);
+      const { holdsName, writes } = HOST_STATES[this.#workers.stateOf(node)];
+      if (worker === undefined || !writes) return [];
+      return holdsName || this.#workers.heardOf(worker).length === 0 ? [[worker, sources] as const] : [];
+    });
+    this.#unwritten = new Map(held);
+    const changed = [...new Set([...before.keys(), ...this.#unwritten.keys()])].filter(
+      (worker) => before.get(worker)?.join() !== this.#unwritten.get(worker)?.join(),
+    );
+    for (const worker of changed) this.#registered.delete(worker);
+    if (changed.length > 0) this.#tell(changed);
+  }
+
+  /** As the region has recorded them, and with the lapses that their agent could not write. */
+  registrarsOf(worker: string): RegistrarState[] {
+    const unwritten = this.#unwritten.get(worker) ?? [];
+    return this.#store.registrars
+      .of(worker)
+      .map((it) => (unwritten.includes(it.source) ? { ...it, isLapsed: true } : it));
   }
 
   get isRegionDrained(): boolean {
@@ -183,7 +212,7 @@ export class Vouching {
   #registeredAt(worker: string): Registered {
     const known = this.#registered.get(worker);
     if (known !== undefined) return known;
-    const states = this.#store.registrars.of(worker);
+    const states = this.registrarsOf(worker);
     const registered = {
       silent: states.flatMap(({ source, isLapsed }) => (isLapsed ? rowPrefix(worker, source) : [])),
       running: states.flatMap(({ source, isLapsed }) => (isLapsed ? [] : rowPrefix(worker, source))),

@@ -37,7 +37,10 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
   const resume = `patina workers resume ${shellWord(self)}`;
   const region = store.cluster.name;
   const [renamed, abandoned] = [new WithMachines(daemon, vouching), new WithMachines(daemon, vouching)];
-  daemon.watchFault("silent-registrar", () => silentRegistrars(daemon) ?? silentClusters(daemon, workers, lifeCycle));
+  daemon.watchFault(
+    "silent-registrar",
+    () => silentRegistrars(daemon, vouching) ?? silentClusters(daemon, workers, lifeCycle),
+  );
   daemon.watchFault("registrar-problems", () => {
     const held = [...store.registrars.of(self), ...store.registrars.of(NO_WORKER).filter(({ boot }) => boot === self)];
     const problems = held.flatMap((it) => (isSilent(it) ? [] : reportIn(it.report).problems));
@@ -149,14 +152,17 @@ function shellWord(name: string): string {
   return /^[\w.:-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
 }
 
-function silentRegistrars({ store }: HostAgent): string | undefined {
+function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | undefined {
   const { worker } = store.owners.self;
-  const silent = store.registrars
-    .of(worker)
+  const silent = vouching
+    .registrarsOf(worker)
     .filter(({ source, isLapsed }) => isLapsed && withMachines(store, [worker], rowPrefix(worker, source)).length > 0);
   if (silent.length === 0) return undefined;
   const sources = silent.map(({ source }) => source).join(" and ");
-  return `no registrar vouches for this worker's ${sources} machines, so they do not pass. Start \`patina register\` and read its log, or delete its rows with \`patina register --leave\``;
+  const remedy = store.refusesWrites
+    ? "A registrar cannot write its changes until the disk takes writes"
+    : "Start `patina register` and read its log, or delete its rows with `patina register --leave`";
+  return `no registrar vouches for this worker's ${sources} machines, so they do not pass. ${remedy}`;
 }
 
 /** One agent reports each for its region. Until the lapse that is the holder, since the agent in charge may be of 0.2.0. */

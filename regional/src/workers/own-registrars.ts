@@ -7,6 +7,7 @@ import {
   NO_WORKER,
   RegistrarLeases,
   type RegistrarReport,
+  UnwrittenLapses,
 } from "@patina/endpoints";
 import { bootId } from "@patina/system";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -18,6 +19,7 @@ const CLUSTERS_MAX = 256;
 export class OwnRegistrars {
   readonly #daemon: HostAgent;
   readonly #leases = new RegistrarLeases(bootId() ?? "");
+  readonly #unwritten = new UnwrittenLapses();
   readonly #clusters: ClusterLeases;
   readonly #holders: Holders;
   #writing: Promise<void> = Promise.resolve();
@@ -57,12 +59,18 @@ export class OwnRegistrars {
     });
   }
 
-  /** Call it every second. */
-  tick(): void {
-    // A registrar stops vouching while its writes are refused. Its healthy machines must not leave the lists when the disk returns.
-    if (this.#daemon.store.refusesWrites) return;
-    this.#leases.tick();
-    this.#clusters.tick(this.#daemon.store.registrars.of(NO_WORKER), this.#holders);
+  /** Call it every second. Returns, by node, the sources whose lapse counts although their agent could not write it. */
+  tick(): ReadonlyMap<string, readonly string[]> {
+    const { store, lapses, nodeId } = this.#daemon;
+    this.#leases.tick(store.refusesWrites);
+    this.#clusters.tick(store.registrars.of(NO_WORKER), this.#holders);
+    if (!store.refusesWrites) this.#writeDue();
+    lapses.own = this.#leases.unwritten(store.registrars.of(store.owners.self.worker));
+    const own = lapses.own.leases === 0 ? [] : [[nodeId, lapses.own.leases] as const];
+    return this.#unwritten.tick(new Map([...lapses.heard, ...own]), new Set([...lapses.asked, nodeId]));
+  }
+
+  #writeDue(): void {
     if (this.#due().length === 0) return;
     this.#write(() => this.#due()).catch((err: unknown) =>
       this.#daemon.log.debug({ err }, "cannot record the state of a registrar yet"),
@@ -73,9 +81,10 @@ export class OwnRegistrars {
     const { registrars, owners } = this.#daemon.store;
     const { worker } = owners.self;
     // An agent that has not caught up may see a lease that has moved on long ago.
-    const ofClusters = this.#daemon.hasSynced
-      ? this.#clusters.due(registrars.of(NO_WORKER), this.#holders, this.#daemon.now().wallMs)
-      : [];
+    const ofClusters =
+      this.#daemon.hasSynced && this.#leases.mayWriteLapses
+        ? this.#clusters.due(registrars.of(NO_WORKER), this.#holders, this.#daemon.now().wallMs)
+        : [];
     return [
       ...this.#leases.due(registrars.of(worker)).map((state) => registrars.writing(worker, state)),
       ...ofClusters.map((state) => registrars.writing(NO_WORKER, state)),

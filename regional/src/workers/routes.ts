@@ -4,7 +4,7 @@ import { bodyOf, leaseOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, DRAIN_WAIT_MS_MAX, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { clusterOfSource, WHOLE_REGION } from "@patina/endpoints";
+import { clusterOfSource, WHOLE_REGION, WORKER_SOURCES } from "@patina/endpoints";
 import { monotonicMs } from "@patina/system";
 import type { Context, Hono } from "hono";
 import { z } from "zod";
@@ -33,7 +33,7 @@ const waitMs = z.coerce.number().min(0).max(DRAIN_WAIT_MS_MAX).optional();
 const source = z
   .string()
   .refine(
-    (it) => ["docker", "file", "consul"].includes(it) || clusterOfSource(it) !== undefined,
+    (it) => WORKER_SOURCES.includes(it) || clusterOfSource(it) !== undefined,
     "must be docker, file, consul or k8s:CLUSTER[:NAMESPACE]",
   );
 
@@ -186,7 +186,7 @@ function workerState(
     drained: vouching.orderFor(worker) !== undefined || vouching.isAutoRemoved(worker),
     out: vouching.barOf(worker) ?? (vouching.isRegionDrained ? "region-drained" : isDown ? "down" : null),
     registrars: Object.fromEntries(
-      store.registrars.of(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
+      vouching.registrarsOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
     ),
     transfer: store.orders.of(worker).transfer === undefined ? undefined : true,
   };

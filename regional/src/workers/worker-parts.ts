@@ -49,13 +49,13 @@ export class WorkerParts {
   start(): void {
     this.workers.start();
     this.ownName.tick();
-    this.registrars.tick();
+    this.vouching.noteLapses(this.registrars.tick());
   }
 
   /** Call it every second. */
   tick(): void {
     this.workers.tick();
-    this.registrars.tick();
+    this.vouching.noteLapses(this.registrars.tick());
     this.ownName.tick();
     this.#ownReturn.tick();
     this.lifeCycle.tick();

@@ -4,6 +4,7 @@ import { readdirSync } from "node:fs";
 import { must } from "@patina/base";
 import { type Fleet, type Host, needsRealNetwork, Observer, until } from "@patina/testkit";
 import { beforeAll, describe, expect, test } from "vitest";
+import { startRegistrar, startWebServer } from "../testing/checked-service.js";
 import { findingsOf, untilRecovered, untilRefusing, untilResolves, untilStatusNamesDisk } from "../testing/disks.js";
 import { startQuietFleet } from "../testing/fleets.js";
 import { WITHIN_MS } from "../testing/replicas.js";
@@ -64,6 +65,31 @@ describe("a disk that takes no writes", { ...needsRealNetwork("prlimit"), timeou
     sick.freeDisk();
     await expectHealed("during-full");
     expect(sick.failures).toEqual([]);
+  });
+
+  test("a registered service that ends on a full disk stops passing, also while the agent restarts", async () => {
+    const untilPassing = async (ports: readonly number[]): Promise<void> => {
+      for (const host of [router, well]) await untilResolves(host, "hello", ports);
+    };
+    const [server, registrar] = [startWebServer(sick), startRegistrar(sick)];
+    await run(well, "hello", 1000);
+    await untilPassing([1000, 9000]);
+    sick.fillDisk();
+    await untilRefusing(sick, well);
+    await server.stop();
+    await untilPassing([1000]);
+    expect(await well.client.request(`/v1/workers/${sick.name}`)).toMatchObject({ registrars: { file: "silent" } });
+    await observer.untilRight(WITHIN_MS);
+    await sick.stop();
+    const isGone = async (): Promise<boolean> =>
+      (await well.client.text(`/v1/workers/${sick.name}`)).includes("restarting");
+    await until("its peer has heard the goodbye", isGone, WITHIN_MS);
+    await untilPassing([1000]);
+    sick.freeDisk();
+    await sick.start();
+    const again = startWebServer(sick);
+    await untilPassing([1000, 9000]);
+    await Promise.all([registrar.stop(), again.stop()]);
   });
 
   test("after other errors it answers too, and restarts only when writes work again", async () => {

@@ -7,6 +7,7 @@ import { WHOLE_REGION } from "@patina/endpoints";
 import { PERFECT_NETWORK } from "../plan/plan.js";
 import { HostWorld, type SimHost } from "./host-world.js";
 import { Invariants, type Truth, type TrueMachine } from "./invariants.js";
+import { SimRegistrars } from "./registrars.js";
 
 export interface HistoryOptions {
   readonly seed?: number;
@@ -41,12 +42,14 @@ export class HostHistory {
   /** Machines that wait for their host's agent to be ready, and hosts that have booted. */
   readonly #unwritten = new Set<TrueMachine>();
   readonly #booted = new Set<SimHost>();
+  readonly #registrars = new SimRegistrars();
 
   private constructor({ seed = 1, routers = 1 }: HistoryOptions) {
     this.world = new HostWorld(seed, routers);
     this.invariants = new Invariants(this.world, this.truth);
     this.world.onSecond = () => {
       this.#schedule();
+      this.#registrars.eachSecond(this.world.running);
       this.invariants.eachSecond();
     };
   }
@@ -146,6 +149,11 @@ export class HostHistory {
         return this.#clone(host);
       case "hand":
         return this.#handTo(host);
+      case "register":
+      case "fail":
+      case "fill":
+      case "free":
+        return this.#registrars.act(verb, host);
       default:
         return this.#order(verb, host);
     }
@@ -170,7 +178,8 @@ export class HostHistory {
 
   async #shutDown(host: SimHost): Promise<true> {
     const { parts, nodeId } = must(host.process, "a running agent");
-    if (parts.ownName.refusal === undefined) await this.#await(parts.lifeCycle.order(host.worker, "shutdown", nodeId));
+    if (parts.ownName.refusal === undefined && host.disk.isFull !== true)
+      await this.#await(parts.lifeCycle.order(host.worker, "shutdown", nodeId));
     this.world.stop(host, true);
     return this.#powerOff(host);
   }

@@ -1,6 +1,6 @@
 /** One run of a simulated host's agent: the production agent, store and life cycle, joined as the daemon joins them. */
 import { readFileSync } from "node:fs";
-import type { Now, Rng, Write, WriteOutcome } from "@patina/base";
+import { AppError, type Now, type Rng, type Write, type WriteOutcome } from "@patina/base";
 import { FINDINGS } from "@patina/daemon";
 import { defaultEndpointRules, listMachines } from "@patina/endpoints";
 import type { Member } from "@patina/membership";
@@ -18,6 +18,7 @@ export interface HostDisk {
   readonly nodeId: string;
   remembered: readonly Member[];
   silent: readonly string[];
+  isFull?: boolean;
 }
 
 export interface HostProcessOptions {
@@ -34,8 +35,17 @@ export interface HostProcessOptions {
 
 const QUIET = { debug: () => undefined, info: () => undefined, warn: () => undefined };
 
+/** A full disk refuses the host's own writes. Unlike a real one, it still takes those of others. */
+class FillingStore extends SqliteStore {
+  hostDisk: HostDisk | undefined;
+
+  override get refusesWrites(): boolean {
+    return this.hostDisk?.isFull === true;
+  }
+}
+
 export class HostProcess implements HostAgent {
-  readonly store: SqliteStore;
+  readonly store: FillingStore;
   readonly agent: SingleThread;
   readonly parts: WorkerParts;
   readonly nodeId: string;
@@ -59,7 +69,7 @@ export class HostProcess implements HostAgent {
     [this.nodeId, this.now] = [nodeId, now];
     this.deadAtLastStop = new Set(remembered.flatMap((it) => (it.state === "dead" ? it.nodeId : [])));
     const [cluster, newDbId] = [SIM_CLUSTER, () => hexDigits(rng, 16)];
-    this.store = new SqliteStore({
+    this.store = new FillingStore({
       path,
       cluster,
       node: nodeId,
@@ -68,6 +78,7 @@ export class HostProcess implements HostAgent {
       place: address,
       schemaSql: REGION_SCHEMA,
     });
+    this.store.hostDisk = disk;
     const self = { nodeId, boot: now().wallMs, address, meta: { api: address } };
     const [store, config] = [this.store, defaultAgentConfig];
     this.agent = new SingleThread({ cluster, self, seeds, remembered, store, config, rng: rng.fork() });
@@ -77,6 +88,10 @@ export class HostProcess implements HostAgent {
 
   get hasSynced(): boolean {
     return this.agent.hasSynced;
+  }
+
+  get lapses(): HostAgent["lapses"] {
+    return this.agent.lapses;
   }
 
   get isReady(): boolean {
@@ -92,7 +107,9 @@ export class HostProcess implements HostAgent {
     const rows = this.store.read("SELECT id, worker, state, address FROM machines ORDER BY id");
     const instances = rows.map(([id, worker, state, address]) => ({ id, worker, state, address }));
     const region = { region: SIM_CLUSTER.name, instances, ...this.parts.vouching.about(instances, ["worker"]) };
-    return listMachines([region], defaultEndpointRules).flatMap(({ id, health }) => (health === "passing" ? id : []));
+    return listMachines([region], defaultEndpointRules).flatMap(({ id, health, isStarted }) =>
+      isStarted && health === "passing" ? id : [],
+    );
   }
 
   /** What makes `patina status` fail at this agent: its findings, and enlisted members that do not answer. */
@@ -112,6 +129,7 @@ export class HostProcess implements HostAgent {
 
   async write(write: Write): Promise<WriteOutcome> {
     this.#assertMayWrite(write);
+    if (this.store.refusesWrites) return { ok: false, error: new AppError("not-ready", "the disk is full") };
     const ticket = ++this.#tickets;
     this.#options.give({ kind: "write", writes: [{ ticket, write }] });
     return new Promise((resolve) => this.#waiting.set(ticket, resolve));

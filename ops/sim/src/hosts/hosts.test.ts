@@ -193,6 +193,56 @@ test.each<[string, string, string, Partial<Outcome>]>([
   expect(await after(steps, at)).toMatchObject(outcome);
 });
 
+/** Each list of registered machines that the agents `at` have had, second by second, once `first` is over. */
+async function listsDuring(first: string, steps: string, at: string): Promise<string[]> {
+  return HostHistory.with({}, async (history) => {
+    expect(await history.play(`register a b c; wait 5s; ${first}`)).toBe(true);
+    const [lists, { world }] = [new Set<string>(), history];
+    const { onSecond } = world;
+    world.onSecond = () => {
+      onSecond();
+      for (const { id, process } of world.running)
+        if (at.includes(id))
+          lists.add(
+            process
+              .passing()
+              .flatMap((it) => /^(.)\/file\/(.*)/.exec(it)?.slice(1).join("-") ?? [])
+              .join(" "),
+          );
+    };
+    expect(await history.play(steps)).toBe(true);
+    expectNone(history.invariants.violations, steps);
+    return [...lists];
+  });
+}
+
+const OTHERS = "b-ok b-sick c-ok c-sick";
+const [ALL, LAPSED] = [`a-ok a-sick ${OTHERS}`, "fill a; fail a; wait 18s"];
+
+test.each<[string, string, string, string, string[]]>([
+  ["a service that ends on a full disk stops passing", "wait 1s", LAPSED, "abc", [ALL, OTHERS]],
+  ["it stays out while its agent restarts", LAPSED, "stop a; wait 5s; start a; wait 30s", "bc", [OTHERS]],
+  ["it stays out after its host's shutdown", LAPSED, "shutdown a; wait 2m", "bc", [OTHERS]],
+  ["only its healthy neighbour returns with the disk", LAPSED, "free a; wait 20s", "abc", [OTHERS, `a-ok ${OTHERS}`]],
+  [
+    "a new host of the name is not held back",
+    LAPSED,
+    "crash a; wait 20s; reuse a; wait 5s; register d; wait 9s",
+    "b",
+    [OTHERS, ALL],
+  ],
+  ["a full disk without a failure changes no list", "fill a", "wait 30s; free a; wait 15s", "abc", [ALL]],
+  ["nor do three full disks", "fill a b c", "wait 30s; free a b c; wait 15s", "abc", [ALL]],
+  ["lapses of most hosts are ignored", "fill a b c", "fail a; wait 1s; fail b c; wait 30s", "abc", [ALL]],
+])("%s", async (_, first, steps, at, lists) => {
+  expect(await listsDuring(first, steps, at)).toEqual(lists);
+});
+
+test("no healthy machine leaves a list while the disks of most hosts return", async () => {
+  const lists = await listsDuring("fill a b c; fail a b c; wait 30s", "free a b; wait 5s; free c; wait 20s", "abc");
+  expect([lists.filter((it) => !/a-ok.*b-ok.*c-ok/.test(it)), lists.at(-1)]).toEqual([[], "a-ok b-ok c-ok"]);
+});
+
 const SEEDS = process.env["PATINA_PROOF"] === undefined ? 5 : 100;
 
 test.each(Array.from({ length: SEEDS }, (_, n) => n + 1))("the history of seed %i violates nothing", async (seed) => {

@@ -54,6 +54,21 @@ test("a copy that cannot apply what another member holds is stale, although only
   expect([freshnessAt(1).isStuck, freshnessAt(2)]).toEqual([true, { ...FRESH, stuck: [idOf(1)], isUneven: true }]);
 });
 
+test("a lapse ends only when the changes before its end have arrived, and not by a partial report", () => {
+  const lapsesAt = (n: number) => must(net.hosts.get(address(n)), "a host").agent.lapses;
+  const heardAfter = (leases: number, isPartial: boolean): number | undefined => {
+    lapsesAt(3).own = { leases, isPartial };
+    net.run(8000);
+    return lapsesAt(1).heard.get(idOf(3));
+  };
+  expect([heardAfter(0b10, false), heardAfter(0b01, true)]).toEqual([0b10, 0b11]);
+  net.loses = (from, frame) => from === address(3) && isChange(frame);
+  writeFor(1, 3);
+  expect(heardAfter(0, false)).toBe(0b11);
+  net.loses = () => false;
+  expect(heardAfter(0, false)).toBeUndefined();
+});
+
 test("a copy stays stale after a cut until it has the changes that the first answers offer", () => {
   net.loses = (from) => from === address(1);
   writeFor(4, 3);

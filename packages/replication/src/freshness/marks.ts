@@ -18,6 +18,7 @@ import type { StorePort } from "../ports.js";
 import type { Effect } from "../protocol.js";
 import type { Delivery } from "../streams/delivery.js";
 import type { PeerStreams } from "../streams/peer-streams.js";
+import { Lapses } from "./lapses.js";
 import { FRESH, type Freshness, isNews, type LateMember, verdictOf } from "./verdict.js";
 import { Watermark } from "./watermark.js";
 
@@ -38,6 +39,7 @@ const TOLD_FOR = 20;
 const SAMPLE_MARGIN = 2;
 
 export class Marks {
+  readonly lapses = new Lapses();
   readonly #parts: MarksParts;
   readonly #watermarks = new Map<NodeId, Watermark>();
   /** Members without a stream to this one that others call late. */
@@ -82,6 +84,9 @@ export class Marks {
     // A process that stood still has read nothing meanwhile, so its questions count from when they were due.
     const hasStoodStill = nowMs - dueMs >= LATE_AFTER * this.#everyMs;
     this.#count();
+    const { store, peers } = this.#parts;
+    const isDown = (node: NodeId): boolean => !peers.up().has(node) && store.members.roster().includes(node);
+    this.lapses.keep(this.#askable, isDown, nowMs, nowMs - TOLD_FOR * this.#everyMs);
     for (const [node, watermark] of this.#watermarks) {
       this.#noteRefusal(node, watermark);
       if (watermark.isStale) this.#doubted.add(node);
@@ -126,17 +131,30 @@ export class Marks {
     }
     const advanced = store.held.changedSince(this.#heldMarks[1]).slice(0, MARKS_MAX);
     const heads = new Map(advanced.map((origin) => [origin, this.#headOf(origin)]));
-    return streams.send(from, "control", encodeFrame({ kind: "mark", stamp, isStale, isStuck, marks, heads }));
+    const flags = { isStale, isStuck, lapses: this.lapses.own };
+    const lapses = this.#parts.delivery.isRelayed ? this.lapses.tell(from, now.monotonicMs) : [];
+    return [
+      ...streams.send(from, "control", encodeFrame({ kind: "mark", stamp, ...flags, marks, heads })),
+      ...(lapses.length === 0 ? [] : streams.send(from, "control", encodeFrame({ kind: "lapses", stamp, lapses }))),
+    ];
   }
 
-  onMark(
+  onAnswer(from: NodeId, frame: Extract<Frame, { kind: "mark" | "lapses" }>, now: Now): Effect[] {
+    if (frame.kind === "mark") return this.#onMark(from, frame, now);
+    const others = frame.lapses.filter(({ node }) => node !== this.#parts.node);
+    if (frame.stamp <= now.monotonicMs) this.lapses.hearOfOthers(others, frame.stamp);
+    return [];
+  }
+
+  #onMark(
     from: NodeId,
-    { stamp, isStale, isStuck, marks, heads }: Extract<Frame, { kind: "mark" }>,
+    { stamp, isStale, isStuck, lapses, marks, heads }: Extract<Frame, { kind: "mark" }>,
     now: Now,
   ): Effect[] {
     const [nowMs, sender] = [now.monotonicMs, this.#watermarks.get(from)];
     if (stamp > nowMs || sender === undefined) return [];
     [sender.isStale, sender.isStuck] = [isStale, isStuck];
+    if (marks[0] !== undefined) this.lapses.hear(from, lapses, { ...marks[0], atMs: stamp }, this.#parts.store.held);
     // A stamp has lost its fraction of a millisecond.
     const askedMs = stamp === Math.floor(this.#roundMs) ? this.#roundMs : stamp;
     for (const { origin, head, ageMs, isLate } of marks) {

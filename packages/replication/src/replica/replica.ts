@@ -34,7 +34,7 @@ export type ReplicaTimer = Extract<
 >;
 
 type ReplicaFrame =
-  | Exclude<Frame, { kind: "hello" | "start" | "outlived" | "reach-want" | "reach" | "mark-want" | "mark" }>
+  | Exclude<Frame, { kind: "hello" | "start" | "outlived" | "reach-want" | "reach" | "mark-want" | "mark" | "lapses" }>
   | UnknownFrame;
 
 /** What is known about the other members at the start. */

@@ -223,7 +223,8 @@ export class Crowd {
       const marks = history.held
         .originsOf(to.member.nodeId)
         .map((origin) => ({ origin, head: history.held.get(origin)?.head ?? 0, ageMs: 0 }));
-      to.send({ kind: "mark", stamp: frame.stamp, isStale: false, isStuck: false, marks, heads: new Map() });
+      const own = { isStale: false, isStuck: false, lapses: { leases: 0, isPartial: false } };
+      to.send({ kind: "mark", stamp: frame.stamp, ...own, marks, heads: new Map() });
     } else if (frame.kind === "holdings-want") {
       to.send({ kind: "holdings", holdings: history.held.all(), ...flags });
     } else if (frame.kind === "want") {

@@ -20,7 +20,7 @@ export async function removeMachine(
   await unlist(fleet, machine, flags.keepValid === true ? "keep-valid" : "revoke");
   const next = `workers remove ${cluster === GLOBAL_CLUSTER ? "NODE --global" : `${name} --region ${cluster}`}`;
   note(
-    `${name} is no longer listed. Stop its agent. Unless its machines are to move to another region, then run: patina ${next}`,
+    `${name} is no longer listed. Stop its agent. Unless its machines are to move to another region, then run: patina ${next}${cluster === GLOBAL_CLUSTER ? "" : "\nIf a new host runs with that name, add --former."}`,
   );
 }
 

@@ -11,6 +11,7 @@ import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
+import { Namesakes } from "./namesakes.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
 import { chosenToKeep, issuedLines, type KeepFlags, takeOver, tokenPlan, tokensEndingWith } from "./issued-tokens.js";
 import { fleetOf } from "./options.js";
@@ -114,11 +115,15 @@ async function host(given: string, options: Flags): Promise<void> {
   const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
   const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
   if (!(await confirmed(options, [`shut ${given} (node ${node}) out of the fleet for good`]))) return;
+  const namesakes = await Namesakes.at(fleet.regions[cluster]?.filter((it) => it.api !== api) ?? []);
   const answer = await revokeHost(fleet, cluster, node, api);
   print(options.output, answer, () => revokedText(`host ${given} (node ${node})`, answer));
-  const next = `workers remove ${cluster === GLOBAL_CLUSTER ? `${node.slice(0, 8)} --global` : `${worker} --region ${cluster}`}`;
+  const next =
+    cluster === GLOBAL_CLUSTER
+      ? `patina workers remove ${node.slice(0, 8)} --global`
+      : (namesakes.removal(node, cluster) ?? `patina workers remove ${worker} --region ${cluster}`);
   note(
-    `Its peers will soon take it for dead. Then run: patina ${next}. If it is in other hands, see ops/guide/operate/keys.md.`,
+    `Its peers will soon take it for dead. Then run: ${next}. If it is in other hands, see ops/guide/operate/keys.md.`,
   );
 }
 

@@ -1,6 +1,6 @@
 /** `patina status`: the state of a whole fleet on one screen, and what needs attention. */
 import { setTimeout as delay } from "node:timers/promises";
-import { isUntrusted, PatinaClient } from "@patina/api/client";
+import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, EXIT } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { entranceOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied, mapLimited } from "@patina/operator";
@@ -9,9 +9,11 @@ import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { counted, print, renderTable, seconds } from "../output.js";
+import { Namesakes } from "./namesakes.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { openedText, pendingRestoreAt } from "./pending-restore.js";
-import { EXPIRED, foldRepeats, isExpired, ownEnding } from "./status-endings.js";
+import { agentProblems, type AgentState, readinessOf } from "./status-agents.js";
+import { foldRepeats, ownEnding } from "./status-endings.js";
 import { type Hearsay, hearsayAt } from "./status-through.js";
 
 type MembersDocument = Answer<typeof API.listMembers>;
@@ -20,19 +22,6 @@ const TIMEOUT_MS = 3000;
 /** A region that has just started gets the time of one heartbeat, in so many looks. */
 const HEARTBEAT_LOOKS_MAX = 12;
 const LOOK_EVERY_MS = 500;
-
-type Readiness = Answer<typeof API.getReadiness>;
-
-interface AgentState {
-  readonly agent: string;
-  readonly of: FleetAgent;
-  /** Undefined if the agent does not answer. */
-  readonly readiness: Readiness | undefined;
-  /** It may run, but this command lacks its authority. */
-  readonly isUntrusted?: boolean;
-  /** It runs, and TLS refuses its certificate. */
-  readonly hasExpired?: boolean;
-}
 
 interface ClusterState {
   readonly cluster: string;
@@ -148,18 +137,10 @@ async function stateThrough(
 async function stateOf(fleet: Fleet, cluster: string, states: readonly AgentState[]): Promise<ClusterState> {
   const agents = states.map(({ of }) => of);
   const up = agents.filter((_, i) => states[i]?.readiness !== undefined);
-  const problems = states.flatMap(({ agent, of, readiness, isUntrusted: isStrange, hasExpired }) => {
-    if (hasExpired === true) return [`${cluster} ${agent} ${EXPIRED}`];
-    if (isStrange === true)
-      return [`${cluster} ${agent} has a certificate of an unknown authority: check PATINA_IDENTITY or PATINA_CA`];
-    if (readiness === undefined)
-      return [
-        `${cluster} ${agent} does not answer${of.through === undefined ? "" : ` at ${of.through}: it is down, or the way to it is`}`,
-      ];
-    return readiness.ready
-      ? []
-      : [`${cluster} ${agent} is not ready: ${readiness.reasons?.join("; ") ?? "no reason given"}`];
-  });
+  // The list of a large region's workers is long, so a healthy region is not asked for it.
+  const isWell = states.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
+  const namesakes = isWell || cluster === GLOBAL_CLUSTER ? new Namesakes() : await Namesakes.at(up);
+  const problems = agentProblems(cluster, states, namesakes);
   let warnings: string[] = [];
   for (const { agent, readiness } of states) {
     for (const text of readiness?.warnings ?? [])
@@ -230,21 +211,6 @@ async function silentRegions({ global }: Fleet, states: readonly ClusterState[])
   return new Map();
 }
 
-async function readinessOf(of: FleetAgent): Promise<AgentState> {
-  const { name, api } = of;
-  const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-  return client.call(API.getReadiness).then(
-    (readiness) => ({ agent: name, of, readiness }),
-    (thrown: unknown) => ({
-      agent: name,
-      of,
-      readiness: undefined,
-      isUntrusted: isUntrusted(thrown),
-      hasExpired: isExpired(thrown),
-    }),
-  );
-}
-
 /** The sum of the regions' apps would count an app in two regions twice, so the index is asked for its own number. */
 async function appsIn(cluster: string, agents: readonly FleetAgent[]): Promise<number | null> {
   const metric = cluster === GLOBAL_CLUSTER ? /^patina_map_apps (\d+)$/m : undefined;
@@ -272,7 +238,7 @@ async function membershipProblems(cluster: string, up: readonly FleetAgent[]): P
     const running = up.filter(({ api }) => revoked.some(isAt(api)) && ![answer.self, ...others].some(isAt(api)));
     return [
       ...running.map(({ name }) => `${cluster} ${name} was revoked, and still runs: stop its agent`),
-      ...unheardIn(cluster, answer),
+      ...(await unheardIn(cluster, agent, answer)),
       ...cutsIn(cluster, agent, { ...answer, members: others }, up),
     ];
   }
@@ -295,11 +261,14 @@ async function revokedIn(cluster: string, client: PatinaClient, { members }: Mem
 }
 
 /** Gossip has no address of such members, so they may not be among the fleet's agents. They still keep the cluster from forgetting deletions. */
-function unheardIn(cluster: string, { unheard = [] }: MembersDocument): string[] {
+async function unheardIn(cluster: string, asked: FleetAgent, { unheard = [] }: MembersDocument): Promise<string[]> {
+  if (unheard.length === 0) return [];
   const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
+  const namesakes = await Namesakes.at([asked]);
   return unheard.map(({ nodeId, worker }) => {
-    const node = nodeId.slice(0, 8);
-    return `${cluster} waits for ${worker ?? node}, which it has not heard from. If that host is gone: patina workers remove ${worker ?? node} ${where}`;
+    const name = worker ?? nodeId.slice(0, 8);
+    const removal = namesakes.removal(nodeId, cluster) ?? `patina workers remove ${name} ${where}`;
+    return `${cluster} waits for ${namesakes.label(name, nodeId)}, which it has not heard from. If that host is gone: ${removal}`;
   });
 }
 

@@ -12,6 +12,7 @@ import { recorded } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
 import { drainWith, orderingAgent, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
 import { askRegions, findWorker } from "./find-worker.js";
+import { hostsText } from "./namesakes.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
 import { addRemove } from "./workers-remove.js";
@@ -74,7 +75,8 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
     return { region, drained, auto_remove_seconds, workers: (details ?? []).filter(isShown) };
   });
   const rows = regions.flatMap(({ region, workers }) =>
-    workers.map(({ worker, agent, out, machines, registrars }) => {
+    workers.map((state) => {
+      const [{ worker, agent, out, machines, registrars }, hosts] = [state, hostsText(state)];
       const why = out ?? undefined;
       const sources = Object.entries(registrars).map(([name, is]) =>
         is === "running" ? name : pc.red(`${name} (${is})`),
@@ -82,7 +84,7 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
       return [
         region,
         worker,
-        agent,
+        hosts === "" ? agent : `${agent} (${hosts})`,
         why === undefined ? pc.green("yes") : pc.yellow(`no: ${why}`),
         machines,
         sources.join(" "),

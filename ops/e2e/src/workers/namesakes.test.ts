@@ -27,9 +27,9 @@ afterAll(async () => fleet.stop());
 async function addWaiting(): Promise<Host> {
   const host = await fleet.install("iad", { settings: { worker: NAME } });
   host.launch();
-  await until("the new host sees that its name is taken", async () =>
-    JSON.stringify(await host.readiness().catch(() => ({}))).includes("belongs to an older host"),
-  );
+  const isWaiting = async (): Promise<boolean> =>
+    JSON.stringify(await host.readiness()).includes("belongs to an older host");
+  await until("it waits for its name", isWaiting, SOON.timeout);
   await untilJoined(fleet.hosts("iad"));
   expect(await host.readiness()).toMatchObject({ ready: false });
   return host;
@@ -48,6 +48,19 @@ async function expectProblem(host: Host, text: string): Promise<void> {
   });
 }
 
+/** While the elder is dead, and the newcomer runs. */
+async function expectToldApart(): Promise<void> {
+  const placeOf = ({ api }: Host): string => `node \\w{8} at ${new URL(api).host}`;
+  const advice = `${placeOf(newcomer)}, which runs.*workers remove ${NAME} --former --region iad`;
+  expect((await fleet.patina("status")).stdout).toMatch(
+    new RegExp(`${NAME} \\(${placeOf(elder)}\\) does not answer.*${advice}`),
+  );
+  expect(await outputOf(fleet.patina("workers", "list"))).toMatch(/running \((?=.*\w{8} silent)(?=.*\w{8} up)/);
+  expect(await newcomer.client.text("/v1/overview?workers=true")).toMatch(
+    new RegExp(`${NAME} \\(${placeOf(elder)}\\)","dead"`),
+  );
+}
+
 test("a newcomer displaces no running holder, also while that restarts", async () => {
   await expect(put(newcomer, "a")).rejects.toMatchObject({ code: "not-owner" });
   await expect(newcomer.client.request("/v1/host/drain", { method: "POST" })).rejects.toMatchObject({
@@ -64,6 +77,7 @@ test("it vouches for a dead host's machines only once it has written them again,
   await elder.kill();
   await expectPassing(router, []);
   await expectProblem(newcomer, "get no traffic: a, b, c, d");
+  await expectToldApart();
   await put(newcomer, "a");
   await newcomer.client.transact([["UPDATE machines SET state = 'started' WHERE id LIKE 'b%'", []]]);
   const dir = join(fleet.dir, "services");

@@ -48,9 +48,14 @@ export class ClusterReporter {
     members.set(nodeId, { state: "alive", api: apiUrl });
     this.#askSome(new Map([...members].flatMap(([node, { state, api }]) => (state === "alive" ? [[node, api]] : []))));
     const names = store.workers.all();
-    const nameOf = (node: string): string =>
-      names.get(node) ?? members.get(node)?.api.replace(/^\w+:\/\//, "") ?? node.slice(0, 8);
-    const tiles = [...new Set([nodeId, ...store.members.roster()])].map((node) => {
+    const nodes = new Set([nodeId, ...store.members.roster()]);
+    const nameOf = (node: string): string => {
+      const [name, address] = [names.get(node), members.get(node)?.api.replace(/^\w+:\/\//, "")];
+      if (name === undefined) return address ?? node.slice(0, 8);
+      const isShared = store.workers.nodesNamed(name).some((other) => other !== node && nodes.has(other));
+      return isShared ? `${name} (node ${node.slice(0, 8)}${address === undefined ? "" : ` at ${address}`})` : name;
+    };
+    const tiles = [...nodes].map((node) => {
       return [nameOf(node), STATES[members.get(node)?.state ?? "dead"] ?? this.#stateOfRunning(node)] as const;
     });
     const workers: Partial<Record<WorkerState, number>> = {};

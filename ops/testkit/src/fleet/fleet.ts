@@ -375,8 +375,9 @@ export class Fleet {
     await this.#network.heal();
   }
 
-  /** Moves the clocks of all hosts, of the operator and of the fleet's own store. */
-  async skip(duration: Duration): Promise<void> {
+  /** Moves the clocks of all hosts, of the operator and of the fleet's own store. Those of the frozen host `paused` stand still. */
+  async skip(duration: Duration, paused?: Host): Promise<void> {
+    if (paused !== undefined) await this.#conditions.pause(paused.ip, msOf(duration));
     await this.#conditions.skip(msOf(duration));
     this.#store?.clock.set(this.#conditions.aheadMs);
   }

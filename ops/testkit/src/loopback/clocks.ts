@@ -9,7 +9,8 @@ export function followClocks(conditions: () => Conditions, ip = ""): void {
   const [realWallMs, realMonotonicMs] = [Date.now, performance.now.bind(performance)];
   const fleetMs = (realMs: number): number => realMs + aheadMs(conditions(), realMs);
   // On the real network, this host's wall clock may be wrong already, and a skip must not depend on it.
-  const skippedMs = (): number => aheadMs(conditions(), conditions().bootMs + sinceBootMs());
+  const skippedMs = (): number =>
+    aheadMs(conditions(), conditions().bootMs + sinceBootMs()) - (conditions().pauses?.[ip] ?? 0);
   const aheadAtStartMs = skippedMs();
   const { bootMs } = conditions();
   let [wrongMs, isWallFaked] = [0, false];

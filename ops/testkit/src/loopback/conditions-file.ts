@@ -46,6 +46,12 @@ export class ConditionsFile {
     await this.change({ skips: [...this.#conditions.skips, { atMs: Date.now() + TAKES_EFFECT_MS, byMs }] });
   }
 
+  /** The clocks of this address lose so much time. */
+  async pause(ip: string, byMs: number): Promise<void> {
+    const { pauses } = this.#conditions;
+    await this.change({ pauses: { ...pauses, [ip]: (pauses?.[ip] ?? 0) + byMs } });
+  }
+
   async change(change: Partial<Conditions>): Promise<void> {
     assert(this.#isFollowed, 'a fleet with `network: "bare"` has no cuts, delays or wrong clocks');
     this.#conditions = { ...this.#conditions, ...change };

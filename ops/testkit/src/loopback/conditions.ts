@@ -16,6 +16,8 @@ export interface Conditions {
   readonly delays: Delays;
   /** By address, how far its wall clock is ahead of the fleet's, in ms. */
   readonly clocks: Readonly<Record<string, number>>;
+  /** By address, the skipped time that both of its clocks have missed, in ms. */
+  readonly pauses?: Readonly<Record<string, number>>;
   /** The real time at which `sinceBootMs` was 0. */
   readonly bootMs: number;
   /** libfaketime shows the skips to TLS, so the system's wall clock has them already. */

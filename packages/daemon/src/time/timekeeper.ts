@@ -1,4 +1,4 @@
-/** Gives this process the time of its cluster: asks members at the start, after each jump of the host's clock, and now and then. */
+/** Gives this process the time of its cluster: asks members at the start, after each jump of the host's clock or absence, and now and then. */
 import { AppError, asAppError, type ClockFault, hlcToMs, Rng, TrustedClock } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import { defaultMembershipConfig } from "@patina/membership";
@@ -36,6 +36,9 @@ export class Timekeeper {
   #askedMs = -Infinity;
   #pauseMs: number = PAUSE_MS.min;
   #isAsking = false;
+  /** This host may have been paused. Both of its clocks then stood still, so only the others can tell. */
+  #wasMissed = false;
+  #incarnation: number | undefined;
   /** Only agents of an earlier release have answered. They cannot confirm anything, so the host's clock counts as it does for them. */
   #isAmongEarlier = false;
   #lastFault: ClockFault["kind"] | undefined;
@@ -68,7 +71,9 @@ export class Timekeeper {
 
   run(parts: RunningParts): void {
     parts.driver.onEvent((event) => {
-      if (event.kind !== "synced" && !(event.kind === "member" && event.member.state === "alive")) return;
+      // Changes from the future tell of a pause that was so long that the members have forgotten this host.
+      if (event.kind === "clock-ahead") this.#wasMissed = true;
+      else if (event.kind !== "synced" && !(event.kind === "member" && event.member.state === "alive")) return;
       this.#pauseMs = 0;
       this.#look(parts);
     });
@@ -105,7 +110,11 @@ export class Timekeeper {
     if (!driver.agent.isJoining && !hasOthers(driver.store)) this.#clock.limitTo(undefined, host);
     const fault = this.#clock.fault(host)?.kind;
     if (fault !== this.#lastFault) [this.#lastFault, this.#pauseMs] = [fault, 0];
-    const isSettled = (this.#clock.isConfirmed || this.#isAmongEarlier) && fault === undefined;
+    // A member raises its incarnation when it learns that the others have missed it.
+    const { incarnation } = driver.membership.self;
+    if (incarnation !== (this.#incarnation ?? incarnation)) [this.#wasMissed, this.#pauseMs] = [true, 0];
+    this.#incarnation = incarnation;
+    const isSettled = (this.#clock.isConfirmed || this.#isAmongEarlier) && fault === undefined && !this.#wasMissed;
     if (this.#isAsking || host.monotonicMs - this.#askedMs < (isSettled ? PAUSE_MS.settled : this.#pauseMs)) return;
     this.#pauseMs = Math.min(PAUSE_MS.max, Math.max(PAUSE_MS.min, 2 * this.#pauseMs));
     const alive = driver.members().flatMap(({ state, address }) => (state === "alive" ? address : []));
@@ -124,6 +133,7 @@ export class Timekeeper {
     witnesses.delete(this.#process);
     const host = hostNow();
     this.#askedMs = host.monotonicMs;
+    this.#wasMissed &&= witnesses.size === 0 && !answers.includes("earlier-release");
     this.#isAmongEarlier = witnesses.size === 0 && answers.includes("earlier-release");
     if (this.#isAmongEarlier) this.#clock.limitTo(undefined, host);
     // Members that run and cannot be asked are a sign of a wrong clock, since TLS checks their certificates by it.

@@ -223,7 +223,7 @@ async function joinWaiting(host: Host, name: string, reason: string): Promise<()
 
 test("a copy of a running host is refused, and a host that has moved, or takes a name, gets in after waiting", async () => {
   const [original, copy] = [fleet.blankHost("iad"), fleet.blankHost("iad")];
-  await outputOf(enrol(original, signer, token));
+  await outputOf(original.join(signer.api, "--token", token, "--name", original.name, "--address", original.address));
   await original.start();
   await untilJoined([signer, worker, original]);
   cpSync(join(original.disk, "iad", "tls"), join(copy.disk, "iad", "tls"), { recursive: true });

@@ -49,11 +49,16 @@ export function checkToken(token: JoinToken, from: string, { region, authorities
  * operator has named. `ips` are what the address stands for. Throws `address-refused`.
  */
 export function checkAddress(address: string, ips: readonly string[], from: string, networks: readonly string[]): void {
-  if (ips.some((ip) => ip === from || networks.some((network) => isInNetwork(ip, network)))) return;
+  if (mayHave(ips, from, networks)) return;
   const why = ips.length === 0 ? "cannot be looked up at the signer" : `is not ${from}, which this host calls from`;
   throw new AppError("address-refused", `${address} ${why}`, {
     hint: "Correct --address. Behind a proxy or NAT, make a token whose --network has both addresses.",
   });
+}
+
+/** Whether a caller may have an address that stands for `ips`. */
+export function mayHave(ips: readonly string[], from: string, networks: readonly string[]): boolean {
+  return ips.some((ip) => ip === from || networks.some((network) => isInNetwork(ip, network)));
 }
 
 /** Throws `address-refused` or `name-taken`. */

@@ -37,6 +37,7 @@ import {
   checkToken,
   copiedDisk,
   type Holder,
+  mayHave,
   type Trust,
 } from "./judge.js";
 import { nodeAt } from "./node-at.js";
@@ -108,8 +109,10 @@ export class Signer {
     this.#record(token);
     refuseExpired({ ...token, expiresMs: this.#daemon.access.joinTokens.endOf(token) }, trust.nowMs);
     checkNotRevoked(node, trust);
-    checkAddress(address, await ipsOf(address), from, token.networks);
-    await this.#checkNoCopy(application, from);
+    const ips = await ipsOf(address);
+    // A copy also has its original's --address, so its refusal comes first.
+    await this.#checkNoCopy(node, mayHave(ips, from, token.networks) ? [from, ...ips] : [from]);
+    checkAddress(address, ips, from, token.networks);
     const { authority, fleet, keys } = await this.#read();
     this.#reserve(application, fleet);
     const certificate = await certify(authority, node, [address], publicKey);
@@ -153,13 +156,12 @@ export class Signer {
 
   /**
    * Membership alone cannot tell a copy: the agent of a host that has a new address still announces the old one. So the node has to
-   * answer there.
+   * answer there. `own` are the addresses of the applicant.
    */
-  async #checkNoCopy({ node, address }: Application, from: string): Promise<void> {
+  async #checkNoCopy(node: NodeId, own: readonly string[]): Promise<void> {
     const member = this.#daemon.members().find(({ nodeId }) => nodeId === node);
     const heardAt = member && isRunning(member) ? hostOf(member.meta.api) : undefined;
-    if (member === undefined || heardAt === undefined || heardAt === address) return;
-    const own = [from, ...(await ipsOf(address))];
+    if (member === undefined || heardAt === undefined) return;
     if ((await ipsOf(heardAt)).some((ip) => own.includes(ip))) return;
     if ((await nodeAt(member.meta.api)) === node) throw copiedDisk(node, heardAt);
   }

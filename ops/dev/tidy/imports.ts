@@ -66,10 +66,11 @@ export const pureImportsPure: Rule = (source) => {
   });
 };
 
-/** Parts of packages that clients and threads load alone, to save time. */
+/** Parts of packages that clients, threads and the simulator load alone, to save time. */
 const PARTS = new Set([
   "@patina/api/client",
   "@patina/client/transport",
+  "@patina/regional/hosts",
   "@patina/security/sealer",
   "@patina/store/threads",
 ]);

@@ -45,7 +45,7 @@ interface Meaning {
   readonly isMissed: boolean;
 }
 
-/* prettier-ignore */
+// prettier-ignore
 export const HOST_STATES = {
   /** It is heard. */
   up:            { traffic: "yes",         writes: true,  votes: "yes",            holdsName: true,  isMissed: false },
@@ -82,7 +82,7 @@ export interface Recalled {
   readonly wasEvicted: boolean;
 }
 
-export const GRACE_MS = {
+const GRACE_MS = {
   /** Every restart and upgrade announces a departure. */
   left: 60_000,
   /** After its own start, an agent needs this long to hear of all others. */

@@ -74,15 +74,14 @@ export {
 } from "./tables/events.js";
 export { TOKENS } from "./tables/tokens.js";
 export {
-  ACCESS_RECORDS,
-  type DetailsOf,
   HOST_REVOCATIONS,
   readRecord,
   readRecords,
   recordDeletion,
   recordRow,
   recordsById,
-} from "./records/access-records.js";
+} from "./tables/access-rows.js";
+export { ACCESS_RECORDS, type DetailsOf } from "./records/access-records.js";
 export { ORDER_RECORDS, TIME_MS_MAX } from "./records/cluster-records.js";
 export { recordKindOf } from "./records/registry.js";
 export type { SchemaPlan } from "./tables/schema-plan.js";

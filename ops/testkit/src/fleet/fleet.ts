@@ -20,9 +20,9 @@ import { succeeds, until } from "../until.js";
 import { type Duration, GLOBAL, Host, msOf } from "./host.js";
 import { actAsOperator, forgetAgent } from "./identity.js";
 import { Machines } from "./machines.js";
+import type { FleetOptions, HostOptions } from "./options.js";
 import { Provisioning } from "./provisioning.js";
 import { S3Store } from "./s3-store.js";
-import type { Settings } from "./settings.js";
 
 export const DEFAULT_APP = "web";
 const DEFAULT_HOSTS = { global: 2, iad: 3, fra: 2 };
@@ -36,40 +36,6 @@ const REMOVE_RETRIES_MAX = 5;
 
 /** Optimizing the WebAssembly of Node's HTTP parser takes a fifth of a command's time, and ends too late to help it. */
 const SHORT_LIVED = "--liftoff-only";
-
-export interface FleetOptions {
-  /**
-   * Default: `loopback`, which needs nothing but Node. `real` needs a sandbox: see `needsRealNetwork`. `bare` is for measurements:
-   * loopback without host names and imitated faults, so that agents run no code of the kit.
-   */
-  readonly network?: "loopback" | "real" | "bare";
-  /** Whether an agent starts again after a failure. Default: true. */
-  readonly restarts?: boolean;
-  /** Where the fleet's directory is made. Default: the system's place for temporary files. */
-  readonly under?: string;
-  /** The number of hosts in `global` and in each region. */
-  readonly hosts?: Readonly<Record<string, number>>;
-  /** The number of machines of `DEFAULT_APP`. */
-  readonly machines?: number;
-  /** The URL of the checkpoint store, or `s3` for an S3 server of the fleet's own. Default: a directory. */
-  readonly checkpoints?: string;
-  /** The directory of the release that makes the fleet's directory and the machines' files. Default: this checkout. */
-  readonly madeBy?: string;
-  /** The directory of the release that the first hosts' agents run. Default: `installed`. */
-  readonly release?: string;
-  /** The directory of the installed package, which has today's agents and command. Default: this checkout. */
-  readonly installed?: string;
-  /** The fleet's clocks start so far back. TLS keeps the real time, and accepts what is issued until skips have caught up with it. */
-  readonly daysAgo?: number;
-  /** Changes of the configuration that `patina fleet add` writes. */
-  readonly settings?: (host: Host) => Settings;
-}
-
-export interface HostOptions {
-  readonly settings?: Settings;
-  /** The directory of the release that its agent runs. Default: this checkout. */
-  readonly release?: string;
-}
 
 export class Fleet {
   /** Has all files of the fleet, and is deleted with it. Tests may put their own here. */

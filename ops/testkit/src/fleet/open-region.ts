@@ -1,5 +1,5 @@
 /** The fleet for scenarios of replication, whose clients write any row at any agent. */
-import type { FleetOptions } from "./fleet.js";
+import type { FleetOptions } from "./options.js";
 import type { Settings } from "./settings.js";
 
 const ONLY_REPLICATION: Settings = {

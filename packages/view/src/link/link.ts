@@ -7,35 +7,15 @@
  *        └──a question ends without any answer──► failed, until any agent answers
  */
 import type { Contact } from "@patina/endpoints";
-import type { Cancel, Clock } from "../clock.js";
-import type { LinkConfig } from "../config.js";
-import type { Columns } from "../wire/parts.js";
+import type { Cancel } from "../clock.js";
 import { ContactWatch } from "./contact.js";
 import { Latency } from "./latency.js";
-import type { Answer, Connect, KnownPlace, LinkReply, LinkRequest } from "../wire/messages.js";
-import { type Held, type Kept, Mirror, type MirrorOptions } from "./mirror.js";
+import type { Answer, Connect, LinkReply, LinkRequest } from "../wire/messages.js";
+import { type Held, type Kept, Mirror } from "./mirror.js";
+import type { LinkOptions } from "./options.js";
 import { Peer, type PeerEvents } from "./peer.js";
 import { Staleness } from "./staleness.js";
 import { type Caller, Round, type Told, toldBy } from "./round.js";
-
-export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMax" | "tellAll"> {
-  readonly clock: Clock;
-  readonly config: LinkConfig;
-  readonly connect: Connect<Part>;
-  /** Of short records. */
-  readonly columns: Columns;
-  /** The cluster's agents, the preferred one first. */
-  readonly agents: () => readonly string[];
-  /** An agent of an earlier generation has been replaced, and is not believed. */
-  readonly generation?: () => number;
-  /** False if a late agent is waited for. */
-  readonly mayHedge?: () => boolean;
-  /** True for a router's link to a region, which decides whether that region is lost. */
-  readonly judgesContact?: boolean;
-  /** An app's state has arrived. */
-  readonly onUpdate?: (() => void) | undefined;
-  readonly onRegions?: (regions: readonly KnownPlace[]) => void;
-}
 
 /** The part of a question's deadline that an agent may spend waiting for a write. */
 const WAIT_SHARE = 0.8;

@@ -1,0 +1,61 @@
+/** Reads and writes the records in the table of tokens, by their declared kinds. */
+import type { RowWrite, SqlValue } from "@patina/base";
+import { ACCESS_RECORDS, type AccessKind } from "../records/access-records.js";
+import { RECORD_TABLES } from "../records/cluster-records.js";
+import type { RecordKind } from "../records/kind.js";
+import { rowsTable } from "./layout.js";
+
+interface Reader {
+  read(sql: string, params?: readonly SqlValue[]): readonly (readonly unknown[])[];
+}
+
+/** Undefined if there is none, or its details do not fit the schema. */
+export function readRecord<T>(
+  store: Reader,
+  { table, key, details }: AccessKind<T>,
+  ...parts: readonly string[]
+): T | undefined {
+  const [row] = store.read(`SELECT hash FROM ${rowsTable(table)} WHERE id = ?`, [key.of(...parts)]);
+  return row && details.decode(String(row[0]));
+}
+
+/** The records of a kind whose keys begin with `first`, each with the parts of its key. Undefined details do not fit the schema. */
+export function readRecords<T>(
+  store: Reader,
+  { table, key, details }: AccessKind<T>,
+  ...first: readonly string[]
+): { readonly parts: readonly string[]; readonly details: T | undefined }[] {
+  const rows = store.read(`SELECT id, hash FROM ${rowsTable(table)} WHERE id > ? AND id < ?`, key.boundsOf(...first));
+  return rows.flatMap(([id, text]) => {
+    const parts = key.partsIn(String(id));
+    return parts === undefined ? [] : { parts, details: details.decode(String(text)) };
+  });
+}
+
+/** The valid records of a kind whose key has one part, by that part. */
+export function recordsById<T>(store: Reader, kind: AccessKind<T>): Map<string, T> {
+  const all = readRecords(store, kind);
+  return new Map(
+    all.flatMap(({ parts: [id = ""], details }) => (details === undefined ? [] : [[id, details] as const])),
+  );
+}
+
+export function recordRow<T>({ table, key, details }: AccessKind<T>, parts: readonly string[], value: T): RowWrite {
+  const values = {
+    id: key.of(...parts),
+    name: "a record, and no token",
+    scope: "",
+    hash: details.encode(value),
+    expires: 0n,
+  };
+  return { table, values };
+}
+
+export function recordDeletion({ table, key }: Pick<RecordKind, "table" | "key">, parts: readonly string[]): RowWrite {
+  return { table, values: { [key.column]: key.of(...parts) }, deleted: true };
+}
+
+/** The rows `credential, atMs, origin` of the revocations of hosts. Commands also send it to agents of earlier releases. */
+export const HOST_REVOCATIONS = `SELECT substr(id, ${ACCESS_RECORDS.revocation.key.of("").length + 1}), json_extract(hash, '$.at'), origin
+  FROM ${rowsTable(RECORD_TABLES.tokens)} JOIN _patina_origins ON idx = _patina_origin
+  WHERE id GLOB '${ACCESS_RECORDS.revocation.key.of("host:*")}' AND json_valid(hash)`;

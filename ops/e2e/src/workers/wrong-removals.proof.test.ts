@@ -1,4 +1,4 @@
-/** Automatic removals that turn out to be wrong cost no row and no traffic. */
+/** Automatic removals that turn out to be wrong cost no row and no traffic. `ops/sim/src/hosts/` plays further cases in virtual time. */
 import { Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.js";
@@ -61,25 +61,6 @@ async function expectWhole(): Promise<void> {
   await fleet.untilEqual("iad", SOON.timeout);
 }
 
-test("time in which the whole region was off removes nobody", async () => {
-  await stopInTurn();
-  await fleet.skip({ seconds: 1200 });
-  await lone.start();
-  await fleet.skip({ seconds: 90 });
-  await expectPassing(lone, running(lone));
-  await Promise.all([first.start(), second.start()]);
-  await expectWhole();
-  expect(lone.log()).not.toContain("removed a worker");
-});
-
-test("a lone host and its region remove each other, and all is back after the cut", async () => {
-  await divide();
-  for (const host of [first, lone]) expect(await machineIds(host)).toHaveLength(9);
-  await fleet.heal();
-  await expectWhole();
-  await expectCalm();
-});
-
 /** Whether the agent has counted the absence of so many hosts beyond the day on which their rows are due. */
 async function isOverdue(at: Host, hosts: number): Promise<boolean> {
   const absences = "_patina_rows__patina_orders WHERE active AND kind LIKE 'absence/%' AND detail ->> 'awayMs' > 3e8";
@@ -103,16 +84,6 @@ test("neither side of a partition drops rows while both reach the router", async
   for (const host of [first, lone]) expect(await machineIds(host)).toHaveLength(9);
   await fleet.heal();
   await expectWhole();
-  await expectCalm();
-});
-
-test("a host that reaches no router drops no rows, so the others' machines stay when it returns", async () => {
-  await divide();
-  await skipUntil(4 * 86_400, async () => (await machineIds(first)).length === 6 && (await isOverdue(lone, 2)));
-  expect(await machineIds(lone)).toHaveLength(9);
-  await fleet.heal();
-  await expectWhole();
-  for (const host of [first, second]) expect(host.log()).not.toContain("wrote this worker's rows again");
   await expectCalm();
 });
 

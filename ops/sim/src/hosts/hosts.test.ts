@@ -7,6 +7,8 @@ interface Outcome {
   readonly passing: readonly string[];
   readonly rows: readonly string[];
   readonly problems: readonly string[];
+  /** The hosts that are removed automatically, as this agent sees it. */
+  readonly removed: readonly string[];
   readonly isReady: boolean;
   readonly refusal: string | undefined;
 }
@@ -25,11 +27,17 @@ async function after(steps: string, at: string, options: HistoryOptions = {}): P
     if (process === undefined) throw new Error(`${at} does not run`);
     const rows = process.store.read("SELECT id FROM machines ORDER BY id").map(([id]) => String(id));
     const [problems, refusal] = [process.problems(), process.parts.ownName.refusal?.code];
-    return { passing: process.passing(), rows, problems, isReady: process.isReady, refusal };
+    const removed = history.world.hosts.flatMap(({ id, worker }) =>
+      process.parts.vouching.isAutoRemoved(worker) ? id : [],
+    );
+    return { passing: process.passing(), rows, problems, removed, isReady: process.isReady, refusal };
   });
 }
 
 const FIVE = { hosts: 5 };
+/** Each agent records the departure of the one before it, so the last one believes that it is the whole region. */
+const IN_TURN = "stop a; wait 5s; stop b; wait 5s; stop c";
+const DIVIDED = `${IN_TURN}; cut c; start a b c`;
 
 test.each<[string, string, string, Partial<Outcome>, HistoryOptions?]>([
   ["two of three crash at once", "crash b c; wait 2m", "a", { passing: ["a1"] }],
@@ -97,6 +105,21 @@ test.each<[string, string, string, Partial<Outcome>, HistoryOptions?]>([
     "a",
     {},
     { hosts: 2, seed: 108 },
+  ],
+  [
+    "time in which the whole region was off removes nobody",
+    `${IN_TURN}; wait 2h; start c; wait 2m`,
+    "c",
+    { removed: [] },
+  ],
+  ["a lone host removes its region", `${DIVIDED}; wait 20m`, "c", { removed: ["a", "b"] }],
+  ["its region removes it", `${DIVIDED}; wait 20m`, "a", { removed: ["c"], rows: ["a1", "b1", "c1"] }],
+  ["it drops no rows without a router", `${DIVIDED}; wait 5d`, "c", { rows: ["a1", "b1", "c1"] }],
+  [
+    "all is back after that cut",
+    `${DIVIDED}; wait 5d; heal; wait 2m`,
+    "a",
+    { passing: ["a1", "b1", "c1"], removed: [], problems: [] },
   ],
   ["a restart takes no machine away", "stop b; wait 50s", "a", { passing: ["a1", "b1", "c1"] }],
   ["a stopped agent's machines leave after a minute", "stop b; wait 65s", "a", { passing: ["a1", "c1"] }],

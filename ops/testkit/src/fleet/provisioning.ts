@@ -57,7 +57,8 @@ export class Provisioning {
   async joinAnew(host: Host): Promise<void> {
     const settings = this.#listed.get(host) ?? {};
     await this.remove(host);
-    rmSync(host.etc, { recursive: true });
+    // With its former certificate, it would be the same node again.
+    for (const dir of [host.etc, join(this.dir, "members", host.cluster, host.name)]) rmSync(dir, { recursive: true });
     await this.join(host, settings);
   }
 

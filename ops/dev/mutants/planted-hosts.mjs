@@ -68,10 +68,10 @@ export const PLANTED_HOSTS = [
     complaint: /one-sided: /,
   },
   {
-    name: "hosts: an agent that has started later ignores a departure",
-    file: "packages/endpoints/src/host-states.ts",
-    from: "Math.max(awayForMs, departure?.agoMs ?? 0) < GRACE_MS.left",
-    to: "awayForMs < GRACE_MS.left || agent.state === undefined",
+    name: "hosts: an agent vouches for the former hosts of its own name",
+    file: "regional/src/machines/former-hosts.ts",
+    from: "if (store.workers.nodesNamed(worker).length < 2 ||",
+    to: "if (worker === store.owners.self.worker || store.workers.nodesNamed(worker).length < 2 ||",
     complaint: /agreed: /,
   },
 ].map((bug) => ({ ...bug, test: HOSTS }));

@@ -42,7 +42,9 @@ test("every kind has an example, and every table of the engine a kind", () => {
   expect(tables).toEqual(new Set(SYSTEM_TABLES.map(({ name }) => name)));
 });
 
-test.each(RELEASED)("a released record of the kind %s keeps its key and its bytes", (name, key, text = undefined) => {
+const cases = RELEASED.map(([name, key, text]) => ({ name, key, text }));
+
+test.each(cases)("a released record of the kind $name keeps its key and its bytes", ({ name, key, text }) => {
   const kind = RECORD_KINDS[name];
   expect(recordKindOf(kind?.table ?? "", key)).toBe(kind);
   expect(kind?.key.of(...(kind.key.partsIn(key) ?? []))).toBe(key);

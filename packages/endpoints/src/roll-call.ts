@@ -46,11 +46,15 @@ export class RollCall {
 
 /** At a worker: the latest answers of all routers. */
 export class Rolls {
-  readonly #byRouter = new Map<string, { readonly roll: Roll; readonly atMs: number }>();
+  readonly #byRouter = new Map<string, { readonly roll: Roll; readonly atMs: number; readonly sinceMs: number }>();
 
   note(router: string, roll: Roll | undefined, atMs: number): void {
-    if (roll === undefined) this.#byRouter.delete(router);
-    else this.#byRouter.set(router, { roll, atMs });
+    if (roll === undefined) return void this.#byRouter.delete(router);
+    const last = this.#byRouter.get(router);
+    const sinceMs = last !== undefined && atMs - last.atMs <= ROLL_CALL.validMs ? last.sinceMs : atMs;
+    // The other agents may have missed this router for as long as this one has, and need time to ask it again.
+    const isWhole = roll.isWhole && atMs - sinceMs >= ROLL_CALL.heardMs;
+    this.#byRouter.set(router, { roll: { ...roll, isWhole }, atMs, sinceMs });
   }
 
   /** The nodes that any router hears. Undefined if none has answered lately. */

@@ -99,19 +99,16 @@ export class WorkerHealth {
   /** `agents` are all enlisted ones with this agent, and any others together with all agents of the same worker. */
   look(agents: readonly AgentSeen[], nowMs: number, askRouters: () => Roll | undefined = () => undefined): WorkersDown {
     const seen = agents.map((agent) => ({ agent, presence: this.#notePresence(agent, nowMs) }));
-    const voters = seen.filter(({ agent, presence }) => votes(agent, presence));
-    // Suspects count as absent here. Behind a cut all peers are suspected before the first is declared dead.
-    const isMinority = voters.filter(({ agent }) => agent.state === "alive").length * 2 < voters.length;
+    const { isMinority, roll, isAsking } = census(seen, askRouters);
     this.#minoritySinceMs = isMinority ? (this.#minoritySinceMs ?? nowMs) : undefined;
-    const roll = isMinority ? askRouters() : undefined;
-    this.#isWitnessed = roll !== undefined;
-    this.#isWaiting = isMinority;
+    this.#isWitnessed = isMinority && roll !== undefined;
+    this.#isWaiting = isAsking;
     for (const it of seen) {
       const { node, departure } = it.agent;
       const isUnrecorded = it.presence === "silent" && departure === undefined;
       if (isUnrecorded && this.#isSure(node, roll, nowMs)) this.#surelySilent.add(node);
       else this.#surelySilent.delete(node);
-      const isUnsure = isUnrecorded && !this.#surelySilent.has(node);
+      const isUnsure = isUnrecorded ? !this.#surelySilent.has(node) : isRolled(it, roll);
       if (isUnsure && isMinority) it.presence = "doubted";
       this.#isWaiting ||= isUnsure || ["awaited", "restarting", "catching-up"].includes(it.presence);
       this.#presences.set(node, it.presence);
@@ -165,6 +162,30 @@ export class WorkerHealth {
     this.#known.set(node, known);
     return known;
   }
+}
+
+interface Seen {
+  readonly agent: AgentSeen;
+  readonly presence: Presence;
+}
+
+/**
+ * A firewall may close gossip host by host, and each shrinking majority records a departure. So the routers are asked as soon as most hosts
+ * are silent, recorded or not, and a host that they hear counts again.
+ */
+function census(seen: readonly Seen[], askRouters: () => Roll | undefined) {
+  const voters = seen.filter(({ agent, presence }) => votes(agent, presence));
+  const departed = seen.filter(({ agent, presence }) => presence === "silent" && !votes(agent, presence));
+  // Suspects count as absent here. Behind a cut all peers are suspected before the first is declared dead.
+  const heard = voters.filter(({ agent }) => agent.state === "alive").length;
+  const isAsking = heard * 2 < voters.length + departed.length;
+  const roll = isAsking ? askRouters() : undefined;
+  const isMinority = heard * 2 < voters.length + departed.filter((it) => isRolled(it, roll)).length;
+  return { isAsking, roll, isMinority };
+}
+
+function isRolled({ agent, presence }: Seen, roll: Roll | undefined): boolean {
+  return presence === "silent" && roll?.nodes.includes(agent.node) === true;
 }
 
 function absenceOf(agent: AgentSeen, presence: Presence): Absence {

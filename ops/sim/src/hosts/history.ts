@@ -128,6 +128,8 @@ export class HostHistory {
       case "cut":
       case "site":
         return this.#cut(host, verb === "site");
+      case "wall":
+        return this.#wall(host);
       case "crash":
         return !truth.offSinceMs.has(host) && this.#powerOff(host);
       case "stop":
@@ -166,6 +168,14 @@ export class HostHistory {
     if (isSite && (first === undefined || second === undefined)) return false;
     host.side = isSite || host.side === 0 ? 1 : 0;
     if (isSite && first && second) [first.sides, second.sides, routers.areLinked] = [[0], [1], false];
+    this.world.rewire();
+    return true;
+  }
+
+  /** A firewall closes gossip at this host alone. */
+  #wall(host: SimHost): true {
+    host.side = HOSTS_MAX + host.index;
+    for (const router of this.world.routers.all) router.sides = "all";
     this.world.rewire();
     return true;
   }

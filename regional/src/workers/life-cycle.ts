@@ -1,5 +1,5 @@
 /** Drains, resumes and removes workers. Each order is one replicated write, which any agent of the region can make. */
-import { AppError, type RowWrite } from "@patina/base";
+import { AppError, asAppError, ERRORS, type RowWrite } from "@patina/base";
 import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
 import { deletionOf, type WorkerRow } from "@patina/store";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -10,6 +10,7 @@ import { inTransactions, writeRows } from "./write-rows.js";
 
 /** A host that hears of the order later no longer knows what its operator has seen. */
 const ADOPTION_MS_MAX = 3_600_000;
+const ADOPTED_AT_ONCE_MAX = 500;
 
 export interface Removed {
   readonly evicted: number;
@@ -69,7 +70,7 @@ export class LifeCycle {
 
   /**
    * Orders the name's present host to write former hosts' rows again, which makes them its own. No other agent may write them. Returns
-   * that host's node if it runs. Throws `bad-request` while two hosts run.
+   * that host's node if it can obey at once. Throws `bad-request` while two hosts run.
    */
   async adopt(worker: string): Promise<string | undefined> {
     const [running, ...others] = this.#running(worker);
@@ -78,10 +79,11 @@ export class LifeCycle {
         hint: "Stop all but one, or give them other names.",
       });
     }
-    if (this.#vouching.formerHosts.adoptable(worker).length === 0) return undefined;
-    const holder = running ?? holderAt(this.#daemon.store.workerRows.hosts(worker), Infinity)?.nodes.at(-1);
-    if (holder !== undefined) await this.order(worker, `adoption/${holder}`, undefined);
-    return running;
+    const hosts = this.#daemon.store.workerRows.hosts(worker);
+    const holder = running ?? holderAt(hosts, Infinity)?.nodes.at(-1);
+    if (holder === undefined || hosts.length < 2) return undefined;
+    await this.order(worker, `adoption/${holder}`, undefined);
+    return running !== undefined && this.#hasTakenOver(worker, holder) ? holder : undefined;
   }
 
   /** Call it every second. It obeys an adoption that is meant for this host. */
@@ -91,6 +93,7 @@ export class LifeCycle {
     const order = store.orders.of(worker)[kind];
     if (order === undefined || !hasSynced || this.#isAdopting) return;
     const isInTime = Math.abs(this.#daemon.now().wallMs - order.atMs) < ADOPTION_MS_MAX;
+    if (isInTime && !this.#hasTakenOver(worker, nodeId)) return;
     this.#isAdopting = true;
     void this.#rewrite(isInTime ? this.#vouching.formerHosts.adoptable(worker) : [])
       .then(async () => this.lift(worker, [kind]))
@@ -98,13 +101,30 @@ export class LifeCycle {
       .finally(() => (this.#isAdopting = false));
   }
 
+  /** Until then, a former host still vouches for its rows, and none of them would be adopted. */
+  #hasTakenOver(worker: string, node: string): boolean {
+    const hosts = this.#daemon.store.workerRows.hosts(worker);
+    const holder = holderAt(hosts, Infinity);
+    const others = hosts.flatMap((host) => (host === holder ? [] : host.nodes));
+    return holder?.nodes.includes(node) === true && !others.some((other) => this.#workers.vouches(other));
+  }
+
+  /** A batch that is refused is halved, so that neither its size nor one bad row holds the others back. `status` goes on naming such a row. */
   async #rewrite(rows: readonly WorkerRow[]): Promise<void> {
-    const { workerRows } = this.#daemon.store;
-    for (const some of inTransactions(rows))
-      await writeRows(
-        this.#daemon,
-        some.flatMap((row) => workerRows.rewriting(row) ?? []),
-      );
+    const { store, log } = this.#daemon;
+    const size = Math.min(ADOPTED_AT_ONCE_MAX, Math.ceil(rows.length / 2));
+    if (rows.length <= ADOPTED_AT_ONCE_MAX) {
+      try {
+        return await writeRows(
+          this.#daemon,
+          rows.flatMap((row) => store.workerRows.rewriting(row) ?? []),
+        );
+      } catch (err) {
+        if (ERRORS[asAppError(err).code].http >= 500) throw err;
+        if (rows.length === 1) return log.warn({ err, table: rows[0]?.table }, "cannot adopt a row of a former host");
+      }
+    }
+    for (let at = 0; at < rows.length; at += size) await this.#rewrite(rows.slice(at, at + size));
   }
 
   /** Evicts the worker's agents and deletes its rows. Throws `bad-request` while its agent runs. */

@@ -45,9 +45,16 @@ export function withWait(command: Command): Command {
     .addOption(time("--timeout <time>", "with --wait: give up on the lists after this time", TIMEOUT_MS));
 }
 
-/** An agent that reaches most of its region, so that its order gets everywhere. The worker's own agent comes last: it may be about to fail. */
-export async function orderingAgent(fleet: Fleet, region: string, worker?: string): Promise<PatinaClient> {
-  const agents = agentsOf(fleet, region).toSorted((a, b) => Number(a.name === worker) - Number(b.name === worker));
+/** Whether a worker's own agent is asked first. By default it comes last, since it may be about to fail. */
+export interface OwnAgent {
+  readonly worker: string;
+  readonly isFirst?: boolean | undefined;
+}
+
+/** An agent that reaches most of its region, so that its order gets everywhere. */
+export async function orderingAgent(fleet: Fleet, region: string, own?: OwnAgent): Promise<PatinaClient> {
+  const rankOf = (name: string): number => (name !== own?.worker ? 0 : own.isFirst === true ? -1 : 1);
+  const agents = agentsOf(fleet, region).toSorted((a, b) => rankOf(a.name) - rankOf(b.name));
   for (const { api } of agents) {
     const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
     const state = await client.call(API.getRegion, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => undefined); // If no agent is right, the request below meets the error again.

@@ -4,7 +4,7 @@ import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Fleet, isUnreachable } from "@patina/operator";
 import { note } from "../output.js";
-import { orderingAgent } from "./draining.js";
+import { orderingAgent, type OwnAgent } from "./draining.js";
 
 interface Flags {
   /** Default: all regions. */
@@ -12,10 +12,10 @@ interface Flags {
 }
 
 /** Throws `member-unknown`, and `bad-request` for a name that several regions have. */
-export async function findWorker(fleet: Fleet, worker: string, options: Flags) {
+export async function findWorker(fleet: Fleet, worker: string, options: Flags, prefersOwnAgent?: boolean) {
   const path = { name: worker };
   const ask = async (client: PatinaClient) => client.callIfThere(API.getWorker, { path, query: { apps: true } });
-  const answers = await askRegions(fleet, options, ask, worker);
+  const answers = await askRegions(fleet, options, ask, { worker, isFirst: prefersOwnAgent });
   const all = answers.found.filter(({ answer }) => answer !== undefined);
   const [first] = all;
   if (first !== undefined && all.length === 1)
@@ -37,11 +37,11 @@ export async function askRegions<T>(
   fleet: Fleet,
   { region: only }: Flags,
   ask: (client: PatinaClient) => Promise<T>,
-  worker?: string,
+  own?: OwnAgent,
 ) {
   const asked = (only === undefined ? Object.keys(fleet.regions) : [only]).map(async (region) => {
     try {
-      const client = await orderingAgent(fleet, region, worker);
+      const client = await orderingAgent(fleet, region, own);
       return { region, client, answer: await ask(client) };
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;

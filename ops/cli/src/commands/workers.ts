@@ -119,7 +119,9 @@ async function drain(name: string | undefined, options: Flags & WaitFlags): Prom
 
 async function resume(name: string | undefined, options: Flags & { readonly adopt?: boolean }): Promise<void> {
   const worker = nameOrSelf(name, options);
-  const found = worker === undefined ? undefined : await findWorker(await fleetOf(options), worker, options);
+  // An agent of 0.3.0 ignores another agent's order to adopt.
+  const found =
+    worker === undefined ? undefined : await findWorker(await fleetOf(options), worker, options, options.adopt);
   const route = options.adopt === true ? API.adoptMachines : API.resumeWorker;
   const state = await (found?.client.call(route, { path: found.path }) ?? resumeSelf(options));
   const result = state.out === null ? "gets traffic again" : `still gets no traffic: ${state.out}`;

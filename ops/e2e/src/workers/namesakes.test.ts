@@ -121,6 +121,12 @@ test("a host's drain for its shutdown does not hold for the next one, and an ope
 });
 
 test("an operator lets a new host adopt the machines", async () => {
+  // More than one transaction takes.
+  const meta = JSON.stringify({ note: "x".repeat(20_000) });
+  for (let batch = 0; batch < 3; batch++) {
+    const body = Array.from({ length: 80 }, (_, n) => ({ id: `job-${batch}-${n}`, app: "jobs", worker: NAME, meta }));
+    await newcomer.client.request("/v1/tables/machines/rows", { method: "PUT", body });
+  }
   await addWaiting();
   await fleet.remove(newcomer, "kill");
   await expectPassing(router, []);

@@ -67,6 +67,19 @@ test.each<[string, string, string, Partial<Outcome>, HistoryOptions?]>([
   ["a host that is cut off from all keeps its list", "cut a; wait 2d", "a", { passing: ["a1", "b1", "c1"] }],
   ["gossip is closed at every host", "firewall; wait 2d", "a", { passing: ["a1", "b1", "c1", "d1", "e1"] }, FIVE],
   [
+    "gossip is closed host by host",
+    "wall a; wait 25s; wall b; wait 25s; wall c; wait 25s; wall d; wait 40s",
+    "e",
+    { passing: ["a1", "b1", "c1", "d1", "e1"] },
+    FIVE,
+  ],
+  [
+    "a router that returns meanwhile hides nobody",
+    "firewall; wait 2m; router 0 -; wait 14s; router 0 0; wait 4s",
+    "a",
+    { passing: ["a1", "b1", "c1"] },
+  ],
+  [
     "a host crashes while gossip is closed",
     "firewall; wait 2m; crash c; wait 20s",
     "a",
@@ -187,6 +200,12 @@ test.each<[string, string, string, Partial<Outcome>]>([
     "wipe a; wait 20m; adopt d; wait 5d",
     "b",
     { passing: ["a1", "b1", "c1"] },
+  ],
+  [
+    "an adoption waits until the former host no longer counts",
+    "stop a; wait 1s; reuse a; wait 10s; adopt d; wait 5d",
+    "b",
+    { passing: expect.arrayContaining(["a1"]) as string[] },
   ],
   [
     "a row for a host behind a cut outlasts its namesake",

@@ -38,8 +38,9 @@ export function isIpv4(host: string): boolean {
 }
 
 export function isIpv6(host: string): boolean {
+  if (host.indexOf(":") === host.lastIndexOf(":")) return false;
   const [head = "", tail, ...more] = host.split("::");
-  if (more.length > 0 || !host.includes(":")) return false;
+  if (more.length > 0) return false;
   const groups = [head, tail ?? ""].flatMap((part) => (part === "" ? [] : part.split(":")));
   const last = groups.at(-1) ?? "";
   const hasIpv4 = last.includes(".");

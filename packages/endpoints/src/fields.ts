@@ -72,16 +72,16 @@ export type Endpoint = ValuesOf<NamesWith<{ isRequired: true }>> & Partial<Value
 export type Whereabouts = Omit<Endpoint, NamesWith<{ read: unknown }> | "share">;
 
 const FIELDS: readonly (readonly [string, Field])[] = Object.entries(ENDPOINT_FIELDS);
-const READERS = FIELDS.flatMap(([name, { read }]) => (read === undefined ? [] : [[name, read] as const]));
 
 /** Every column that some field reads. */
 export const ENDPOINT_COLUMNS: readonly string[] = [...new Set(FIELDS.flatMap(([, { columns = [] }]) => columns))];
 
+/** Takes only the fields of an endpoint from `whereabouts`. */
 export function endpointOf(whereabouts: Whereabouts, row: MachineRow): Endpoint {
-  const ofRow: Record<string, unknown> = {};
-  for (const [name, read] of READERS) {
-    const value = read(row);
-    if (value !== undefined) ofRow[name] = value;
+  const endpoint: Record<string, unknown> = {};
+  for (const [name, { read }] of FIELDS) {
+    const value = read === undefined ? whereabouts[name as keyof Whereabouts] : read(row);
+    if (value !== undefined) endpoint[name] = value;
   }
-  return { ...whereabouts, ...ofRow };
+  return endpoint as Endpoint;
 }

@@ -68,8 +68,15 @@ export function listMachines(
   const used = new Set(toUse(all.filter((it) => it.isStarted)));
   return all.map((it) => {
     const { endpoint, row, reason, check } = it;
-    const why = { ...(reason && { reason }), ...(check === undefined ? {} : { check }) };
-    return { ...endpoint, row, isStarted: it.isStarted, isUsed: used.has(it), ...why };
+    // Node 20 takes several times as long for an object that begins with a spread, and this runs for each machine of each answer.
+    return {
+      row,
+      isStarted: it.isStarted,
+      isUsed: used.has(it),
+      ...endpoint,
+      ...(reason && { reason }),
+      ...(check !== undefined && { check }),
+    };
   });
 }
 

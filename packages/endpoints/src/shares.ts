@@ -81,7 +81,7 @@ function tallyOf(region: SteeredRegion): Tally {
     (reason === undefined || reason === "region-lost" || (isLastResort(reason) && !departed.has(worker)));
   const used = region.machines.filter(({ isUsed }) => isUsed);
   const passing = addressesIn(used.filter(({ reason }) => reason === undefined));
-  return { ...region, used: used.length, passing, counted: addressesIn(region.machines.filter(isCounted)) };
+  return { used: used.length, passing, counted: addressesIn(region.machines.filter(isCounted)), ...region };
 }
 
 /** A service that registers under a new id after each crash leaves failing rows with the address of a passing one. No capacity is lost by that. */

@@ -184,10 +184,10 @@ function withShares(all: readonly Steered[], question: Question, { spills = fals
     const machines = regions[at]?.machines ?? [];
     const unused = machines.filter(({ isStarted, isUsed, isTooOld }) => isStarted && !isUsed && isTooOld !== true);
     return {
-      ...share,
       used: machines.filter(({ isUsed }) => isUsed).map(({ endpoint }) => endpoint),
       lost: unused.filter(isOfLostRegion).map(({ endpoint }) => endpoint),
       silent: unused.filter(({ reason }) => isLastResort(reason)).map(({ endpoint }) => endpoint),
+      ...share,
     };
   });
 }

@@ -40,10 +40,9 @@ function judge(regions: readonly PlacedRegion[], { rules, among, seed }: Judging
   }));
   const byRegion = new Map<string, Candidate[]>();
   for (const { machine } of turns.sort((a, b) => a.turn - b.turn || (a.machine.id < b.machine.id ? -1 : 1))) {
-    const { row, isStarted: _started, isUsed: _used, reason: _reason, check: _check, ...whereabouts } = machine;
     const own = byRegion.get(machine.region) ?? [];
     byRegion.set(machine.region, own);
-    own.push({ ...machine, endpoint: endpointOf(whereabouts, row) });
+    own.push({ endpoint: endpointOf(machine, machine.row), ...machine });
   }
   return byRegion;
 }

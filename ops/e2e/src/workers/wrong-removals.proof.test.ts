@@ -1,4 +1,7 @@
 /** Automatic removals that turn out to be wrong cost no row and no traffic. `ops/sim/src/hosts/` plays further cases in virtual time. */
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.js";
@@ -88,6 +91,11 @@ test("neither side of a partition drops rows while both reach the router", async
 });
 
 test("all is back after both have dropped the rows, and have forgotten that", async () => {
+  // Sides that see each other's checkpoints keep their tombstones.
+  const ownStore = join(fleet.dir, "own-checkpoints");
+  mkdirSync(ownStore);
+  await lone.restart({ "checkpoint.store": pathToFileURL(ownStore).href });
+  await fleet.untilEqual("iad", SOON.timeout);
   await divide();
   await setRouters([]);
   await fleet.machines.stop(
@@ -104,7 +112,7 @@ test("all is back after both have dropped the rows, and have forgotten that", as
     3 * 3600,
     async () => (await count(first, "_patina_tombstones")) === 0 && (await count(lone, "_patina_tombstones")) === 0,
   );
-  await setRouters([fleet.host("global-1").api]);
+  await lone.restart({ "global.apis": [fleet.host("global-1").api], "checkpoint.store": fleet.checkpoints });
   await fleet.heal();
   await expectWhole();
   expect(await machineIds(first)).toHaveLength(8);

@@ -160,7 +160,7 @@ function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | un
   if (silent.length === 0) return undefined;
   const sources = silent.map(({ source }) => source).join(" and ");
   const remedy = store.refusesWrites
-    ? "A registrar cannot write its changes until the disk takes writes"
+    ? "A registrar cannot write its changes until the disk takes writes, and agents of 0.3.0 list the machines until then"
     : "Start `patina register` and read its log, or delete its rows with `patina register --leave`";
   return `no registrar vouches for this worker's ${sources} machines, so they do not pass. ${remedy}`;
 }

@@ -69,10 +69,12 @@ export class Namesakes {
     return present && placeOf(present);
   }
 
-  /** The command that removes this node of a region's worker, and leaves a running host of its name alone. */
+  /** The command that removes this node of a region's worker, and leaves another host of its name alone, even one that is down. */
   removal(node: string, region: string): string | undefined {
     const worker = this.#named.find((it) => it.node === node)?.worker;
-    const former = this.successorOf(node) === undefined ? "" : " --former";
+    const { hosts = [] } = this.#workers.get(worker ?? "") ?? {};
+    const isShared = hosts.some((it) => it.node !== node && !ENDED.includes(it.state));
+    const former = isShared || this.successorOf(node) !== undefined ? " --former" : "";
     return worker && `patina workers remove ${worker}${former} --region ${region}`;
   }
 }

@@ -221,13 +221,13 @@ async function joinWaiting(host: Host, name: string, reason: string): Promise<()
     );
 }
 
-test("a copy of a running host is refused, and a host that has moved, or takes a name, gets in after waiting", async () => {
+test("a copy of a running host is refused, a host that takes a name waits, and one that has moved gets in", async () => {
   const [original, copy] = [fleet.blankHost("iad"), fleet.blankHost("iad")];
   await outputOf(original.join(signer.api, "--token", token, "--name", original.name, "--address", original.address));
   await original.start();
   await untilJoined([signer, worker, original]);
   cpSync(join(original.disk, "iad", "tls"), join(copy.disk, "iad", "tls"), { recursive: true });
-  const refused = await copy.join(signer.api, "--token", token, "--name", "other", "--wait", "0");
+  const refused = await copy.join(signer.api, "--token", token, "--name", "other");
   expect(refused).toMatchObject({
     status: EXIT.conflict,
     stderr: expect.stringMatching(/copied disk[^]*delete its data/),
@@ -235,10 +235,9 @@ test("a copy of a running host is refused, and a host that has moved, or takes a
   expect([certificateOf(copy).raw, existsSync(copy.config)]).toEqual([certificateOf(original).raw, false]);
 
   const untilNamed = await joinWaiting(fleet.blankHost("iad"), original.name, `has the name ${original.name}`);
-  const untilMoved = await joinWaiting(copy, "moved", "copied disk");
   await original.stop();
   await untilNamed();
-  await untilMoved();
+  await outputOf(copy.join(signer.api, "--token", token, "--name", "moved"));
   expect(nodeOf(copy)).toBe(nodeOf(original));
   await fleet.discard(original);
 });

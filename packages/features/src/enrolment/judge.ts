@@ -88,11 +88,11 @@ export function checkFree(
   });
 }
 
-/** The refusal of a host whose node runs at the address `elsewhere`. That one may be shutting down, so the host may wait. */
+/** The refusal of a host whose node runs at the address `elsewhere`. The host must not wait, or a restart of the original would let it in. */
 export function copiedDisk(node: NodeId, elsewhere: string): AppError {
   return new AppError("address-refused", `this host has a copied disk: its node ${node} runs at ${elsewhere}`, {
-    hint: "Stop this host's agent, delete its data directory, and join with a --name of its own. Make images before `patina join`. If this host has only changed its address, stop its agent and join again.",
-    details: { member: node },
+    hint: "If this host has only changed its address, stop its agent and join again. If it is a copy, stop its agent, delete its data directory, and join with a --name of its own. Make images before `patina join`.",
+    details: { runs_at: elsewhere },
   });
 }
 

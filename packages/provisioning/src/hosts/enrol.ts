@@ -1,5 +1,6 @@
 /** Makes this host a worker with a join token: it makes a key, has a signer certify it, and installs what the signer sends. */
 import { createPublicKey } from "node:crypto";
+import { lookup } from "node:dns/promises";
 import {
   existsSync,
   lchownSync,
@@ -11,6 +12,7 @@ import {
   rmSync,
   statSync,
 } from "node:fs";
+import { networkInterfaces } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, asAppError, type ErrorCode, messageOf, type NodeId, Rng } from "@patina/base";
@@ -97,7 +99,13 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & { readonl
     accepted = await askUntil(enrolment, applicant, isMember ? isHeldByMember : mayPass);
   } catch (thrown) {
     // The same line may run at every boot, long after its token has ended. The agent then renews even an expired certificate.
-    const { code, message } = asAppError(thrown);
+    const { code, message, details } = asAppError(thrown);
+    if (hasFiles && (await isOfThisHost(details?.["runs_at"]))) {
+      enrolment.tell(
+        "This host's agent runs at another of its addresses, and keeps that. To change it, stop the agent and join again.",
+      );
+      return { cluster, config, isKept: false, isNew: false };
+    }
     const isTolerated = code === "join-token-refused" || (isMember ? OF_ONE_SIGNER : PASSING).has(code);
     if (!hasFiles || !isTolerated) throw thrown;
     enrolment.tell(`This host has enrolled before, and keeps its files: ${message}`);
@@ -112,6 +120,14 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & { readonl
   const installed = installMachine(enrolledFileOf(fleet, { cluster, name, address }, keyName), enrolment);
   enrolment.tell(`This host is the worker ${name} of ${cluster}, at ${address}, as node ${node}.`);
   return { ...installed, cluster };
+}
+
+/** A signer cannot tell a host with a second address from a copy. */
+async function isOfThisHost(address: unknown): Promise<boolean> {
+  if (typeof address !== "string") return false;
+  const found = await lookup(address, { all: true }).catch(() => []); // A name that fails here is not this host's.
+  const own = Object.values(networkInterfaces()).flatMap((all = []) => all.map((it) => it.address));
+  return found.some((it) => own.includes(it.address));
 }
 
 function nodeOf(key: string, path: string): NodeId {
@@ -194,7 +210,7 @@ function mayPass(error: AppError): boolean {
   return PASSING.has(error.code) || isHeldByMember(error) || error.details?.["clock"] === "behind";
 }
 
-/** A name, an address or a node becomes free when the member that has it stops, or the region notices its death. */
+/** A name or an address becomes free when the member that has it stops, or the region notices its death. */
 function isHeldByMember({ code, details }: AppError): boolean {
   return (code === "address-refused" || code === "name-taken") && details?.["member"] !== undefined;
 }

@@ -237,7 +237,7 @@ test("a copy of a running host is refused, a host that takes a name waits, and o
   const untilNamed = await joinWaiting(fleet.blankHost("iad"), original.name, `has the name ${original.name}`);
   await original.stop();
   await untilNamed();
-  await outputOf(copy.join(signer.api, "--token", token, "--name", "moved"));
+  await outputOf(copy.join(signer.api, "--token", token, "--name", "moved", "--address", copy.address));
   expect(nodeOf(copy)).toBe(nodeOf(original));
   await fleet.discard(original);
 });

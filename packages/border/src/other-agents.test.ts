@@ -42,6 +42,16 @@ test.each([
   expect(others.rival).toBeUndefined();
 });
 
+test("a member that has taken turns at publishing, and has then said goodbye, is no rival", () => {
+  const [others, inTurn] = [new OtherAgents(false), { apis: ["self"], ageMs: 0, rival: "other" }];
+  const afterwards = { ...ALONE, left: new Set(["other"]) };
+  others.look(inTurn, { ...ALONE, apis: new Set(OTHERS.apis) }, 0);
+  others.look(inTurn, afterwards, 10_000);
+  expect(others.rival).toBeUndefined();
+  others.look(inTurn, afterwards, 70_000);
+  expect(others.rival).toBe("other");
+});
+
 const OWN = { apis: ["self"], ageMs: 0, solePublisherMs: 60_000 };
 
 test.each([

@@ -15,6 +15,8 @@ export interface KnownHere {
   readonly apis: ReadonlySet<string>;
   /** The data names members that are not here, so it is older than the present ones. */
   readonly hasPast: boolean;
+  /** The APIs of the members that have said goodbye. */
+  readonly left?: ReadonlySet<string>;
 }
 
 /** Empty agents take a region for lost after this silence, and found it anew. */
@@ -35,6 +37,8 @@ export class OtherAgents {
   isDoubted = false;
   #isUnproven: boolean;
   #rival: { readonly api: string; readonly sinceMs: number; beatMs: number } | undefined;
+  /** By API, the last look of the past minute at which its agent was a live member here. */
+  readonly #metMs = new Map<string, number>();
   #lookedMs = 0;
   #undividedAtMs = -Infinity;
 
@@ -47,7 +51,7 @@ export class OtherAgents {
   }
 
   /** `region` is undefined if the router knows no heartbeat of this generation. */
-  look(region: RegionAtRouter | undefined, { apis, hasPast }: KnownHere, nowMs: number): void {
+  look(region: RegionAtRouter | undefined, { apis, hasPast, left }: KnownHere, nowMs: number): void {
     this.strangers = region?.apis.filter((api) => !apis.has(api)) ?? [];
     const ageMs = region?.ageMs ?? Infinity;
     this.#isUnproven &&= !hasPast && this.strangers.length > 0 && ageMs < LOST_AFTER_MS;
@@ -57,7 +61,11 @@ export class OtherAgents {
     const isSole = api !== undefined && apis.has(api) && (region?.solePublisherMs ?? Infinity) >= SOLE_PUBLISHER_MS_MIN;
     this.#undividedAtMs = isSole ? nowMs : -Infinity;
     this.#lookedMs = nowMs;
-    const named = region?.rival === undefined ? undefined : [region.rival, api].find((it) => !apis.has(it ?? ""));
+    for (const met of apis) this.#metMs.set(met, nowMs);
+    for (const [met, atMs] of this.#metMs) if (nowMs - atMs > REMEMBERED_MS) this.#metMs.delete(met);
+    // Agents also take turns when they restart. One that was here and has just said goodbye is on no other side.
+    const isApart = (it = ""): boolean => !apis.has(it) && !(left?.has(it) === true && this.#metMs.has(it));
+    const named = region?.rival === undefined ? undefined : [region.rival, api].find((it) => isApart(it));
     if (named !== undefined) this.#rival = { api: named, sinceMs: -Infinity, beatMs: nowMs };
     if (named !== undefined || api === undefined || apis.has(api)) return;
     if (this.#rival?.api !== api) this.#rival = { api, sinceMs: nowMs, beatMs: 0 };

@@ -132,7 +132,10 @@ export class RegionFinder implements Witness {
   #judge(region: RegionAtRouter | undefined): void {
     if (this.#stopped.signal.aborted) return;
     const { isDoubted } = this.#others;
-    this.#others.look(region, this.#known(), systemNow().monotonicMs);
+    const left = new Set(
+      this.#daemon.members().flatMap(({ state, meta }) => (state === "left" ? (usableApi(meta.api) ?? []) : [])),
+    );
+    this.#others.look(region, { ...this.#known(), left }, systemNow().monotonicMs);
     if (isDoubted !== this.#others.isDoubted) this.#daemon.joining.doubt(!isDoubted);
   }
 

@@ -118,7 +118,11 @@ describe("a watch of an app", { timeout: 60_000 }, () => {
     await reader.shows("fra region b1", "iad region a1,a2");
     await client("iad", 0).transact(["DELETE FROM machines WHERE app = 'seen'"]);
     await reader.shows("fra region b1");
-    expect(reader.events.filter(({ snapshot }) => snapshot !== undefined)).toHaveLength(1);
+    // A snapshot follows too if the new region is not the last, which depends on the router's round trips.
+    const told = reader.events.flatMap(
+      ({ region, gone }) => region?.region ?? (gone === undefined ? [] : `no ${gone}`),
+    );
+    expect([...new Set(told)]).toEqual(["iad", "fra", "no iad"]);
     reader.stop();
   });
 

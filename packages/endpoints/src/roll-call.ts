@@ -4,7 +4,7 @@
  */
 
 export const ROLL_CALL = {
-  /** An agent in a minority asks so often. */
+  /** The pause between an agent's questions while most hosts of its region are silent. */
   askEveryMs: 2000,
   /** A router names the agents that have asked within this time. */
   heardMs: 10_000,
@@ -16,7 +16,7 @@ export const ROLL_CALL = {
 
 export interface Roll {
   readonly nodes: readonly string[];
-  /** The router has listened for long enough to have heard every agent that asks. */
+  /** The router has run, and has answered this agent, for long enough to have heard every agent that asks. */
   readonly isWhole: boolean;
 }
 

@@ -21,7 +21,9 @@ const pool = (state: "up" | "restarting" | "silent" | "gone") =>
 test.each([
   ["runs", pool("up"), "pool --former"],
   ["restarts", pool("restarting"), "pool --former"],
-  ["is silent too", pool("silent"), "pool"],
+  // The successor may return, and a removal of the whole name would delete its rows too.
+  ["is silent too", pool("silent"), "pool --former"],
+  ["has gone", pool("gone"), "pool"],
   ["runs, as an agent of 0.3.0 says", { worker: "pool", agent: "running" as const }, "pool --former"],
 ])("the removal of a host whose successor %s", (_, worker, words) => {
   expect(new Namesakes(NAMED, [worker]).removal(OLD, "iad")).toBe(`patina workers remove ${words} --region iad`);

@@ -13,6 +13,7 @@ import { featureContext } from "./feature-context.js";
 import * as features from "./features.js";
 import { Doubts } from "./regions/doubts.js";
 import { introduceRouters } from "./regions/introductions.js";
+import { recordRegionOutages } from "./regions/outages.js";
 import { Resolving } from "./placement/resolving.js";
 import { Reloads } from "./index/reloads.js";
 import { RibFiles } from "./index/rib-files.js";
@@ -144,7 +145,10 @@ function watchRegions(
   // A region without authorities is given up: its row stays, but its silence causes no alert.
   const expected = (): RegionState[] => [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
   metrics.watchRegions(() => gradesOf(expected(), systemNow(), resolving.config));
-  watchLost(daemon, () => expected().filter(({ region }) => router.links.find(region)?.contact === "lost"));
+  const lost = (): string[] =>
+    expected().flatMap(({ region }) => (router.links.find(region)?.contact === "lost" ? region : []));
+  watchLost(daemon, lost);
+  recordRegionOutages(daemon, router.links, lost);
   const planIntroductions = introduceRouters(daemon, expected);
   borders.onRead(planIntroductions);
   rib.followRegions(planIntroductions);
@@ -154,9 +158,9 @@ function watchRegions(
 const REPORT_LOSS_AFTER_SECONDS = 10;
 
 /** A region may announce itself although its API is out of reach. */
-function watchLost(daemon: Daemon, lost: () => readonly RegionState[]): void {
+function watchLost(daemon: Daemon, lost: () => readonly string[]): void {
   const text = (): string | undefined => {
-    const names = lost().map(({ region }) => region);
+    const names = lost();
     if (names.length === 0) return undefined;
     return `this router counts ${names.join(", ")} as lost, and sends that traffic to other regions: check that most agents run there, and that routers reach their API`;
   };

@@ -14,6 +14,7 @@ import { openWorkerView } from "./placement/worker-view.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
 import { watchHealth } from "./workers/health-census.js";
+import { recordWorkerOutages } from "./workers/outages.js";
 import { WorkerParts } from "./workers/worker-parts.js";
 
 await runProgram({
@@ -70,6 +71,7 @@ await runProgram({
       stopTicking = everySeconds(1, () => workers.tick());
       const [isInCharge, apps] = [() => workers.lifeCycle.isInCharge, async () => appNames(daemon, detail)];
       watchHealth({ daemon, vouching: workers.vouching, rules: endpointRules, isInCharge, apps });
+      recordWorkerOutages(daemon, workers);
       await finder.start();
       await daemon.serve<RegionalContext>(context, Object.values(features), handlers);
     } catch (thrown) {

@@ -26,6 +26,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
     apps,
     explain: apps,
     history: apps,
+    timeline: async () => (await import("./commands/timeline.js")).addTimeline,
     events: async () => (await import("./commands/events.js")).addEvents,
     ui: async () => (await import("./commands/ui.js")).addUi,
     context: async () => (await import("./commands/context.js")).addContext,

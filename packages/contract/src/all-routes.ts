@@ -8,6 +8,7 @@ import { eventRoutes } from "./routes/events.js";
 import { pageRoutes } from "./routes/page.js";
 import { recoveryRoutes } from "./routes/recovery.js";
 import { tierRoutes } from "./routes/tiers.js";
+import { timelineRoutes } from "./routes/timeline.js";
 import { workerRoutes } from "./routes/workers.js";
 
 export type Api = typeof appRoutes &
@@ -17,6 +18,7 @@ export type Api = typeof appRoutes &
   typeof recoveryRoutes &
   typeof accessRoutes &
   typeof eventRoutes &
+  typeof timelineRoutes &
   typeof tierRoutes &
   typeof pageRoutes;
 
@@ -28,6 +30,7 @@ export const API: Api = {
   ...recoveryRoutes,
   ...accessRoutes,
   ...eventRoutes,
+  ...timelineRoutes,
   ...tierRoutes,
   ...pageRoutes,
 };
@@ -40,7 +43,7 @@ export const ROUTES_BY_TOPIC: Readonly<Record<string, Readonly<Record<string, Ro
   "Workers and moves": workerRoutes,
   "Checkpoints and recovery": recoveryRoutes,
   Access: accessRoutes,
-  Events: eventRoutes,
+  Events: { ...eventRoutes, ...timelineRoutes },
   "Between the tiers": tierRoutes,
   "The web page": pageRoutes,
 };

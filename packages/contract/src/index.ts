@@ -20,4 +20,5 @@ export { QUARANTINE_PAGE } from "./routes/cluster.js";
 export { EVENTS_PAGE, OPERATION_HEADER, type ReportedAction } from "./routes/events.js";
 export { REWRITE_ROWS_MAX } from "./routes/recovery.js";
 export { PUBLISHED_ROWS_MAX, sentStamp } from "./routes/tiers.js";
+export { TIMELINE_PAGE } from "./routes/timeline.js";
 export { DRAIN_WAIT_MS_MAX, MOVED_TABLE } from "./routes/workers.js";

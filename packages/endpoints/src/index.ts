@@ -95,3 +95,5 @@ export {
 } from "./worker-orders.js";
 export { CONSUL_DOMAIN, type ConsulName, readConsulName } from "./consul-names.js";
 export { SHARE_TEXTS, type RegionShare, type SteeredRegion, sharesOf } from "./shares.js";
+export { type Down, type Outage, OutagePace, outageWrites, type Sight } from "./outages.js";
+export { mergeTimelines, type Timeline, TIMELINE_KINDS, type TimelineEntry } from "./timeline.js";

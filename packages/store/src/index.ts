@@ -72,6 +72,7 @@ export {
   type StoredEvent,
   surplusEvents,
 } from "./tables/events.js";
+export { outageDeletion, type OutageKind, outageRow, readOutages } from "./tables/outages.js";
 export { TOKENS } from "./tables/tokens.js";
 export {
   HOST_REVOCATIONS,

@@ -6,6 +6,7 @@ import {
   agentsOfCluster,
   findAgent,
   type Fleet,
+  type FleetAgent,
   GLOBAL_CLUSTER,
   isDenied,
   isUnreachable,
@@ -37,13 +38,15 @@ export function addEvents(program: Command): void {
     .addOption(globalOption())
     .option("--since <time>", TIME_HELP, timeParameter)
     .option("--action <action>", "only this action, such as rollback, drain, revoke or delete")
-    .option("--limit <count>", "events to show", limitOf, SHOWN)
+    .option("--limit <count>", "events to show", limitUpTo(EVENTS_PAGE.max), SHOWN)
     .action(events);
 }
 
-function limitOf(text: string): number {
-  if (/^[1-9]\d*$/.test(text) && Number(text) <= EVENTS_PAGE.max) return Number(text);
-  throw new InvalidArgumentError(`It is a number from 1 to ${EVENTS_PAGE.max}.`);
+export function limitUpTo(max: number): (text: string) => number {
+  return (text) => {
+    if (/^[1-9]\d*$/.test(text) && Number(text) <= max) return Number(text);
+    throw new InvalidArgumentError(`It is a number from 1 to ${max}.`);
+  };
 }
 
 async function events(flags: Flags): Promise<void> {
@@ -60,33 +63,50 @@ async function events(flags: Flags): Promise<void> {
   const found = (await Promise.all(lists)).flat().sort((a, b) => b.at.localeCompare(a.at));
   const shown = found.slice(0, flags.limit);
   print(flags.output, shown, () => renderTable(["when", "cluster", "what", "outcome", "who", "why"], shown.map(rowOf)));
+  if (flags.output === "table" && flags.action === undefined)
+    note(pc.dim("`patina timeline` also shows outages and changed apps."));
 }
 
 async function eventsOf(fleet: Fleet, cluster: string, { since, action, limit }: Flags): Promise<Event[]> {
   const agents = agentsOfCluster(fleet, cluster);
   const client = await findAgent(agents, cluster);
   const ask = async (agent: PatinaClient) => agent.callIfThere(API.listEvents, { query: { since, action, limit } });
-  const [first, pending] = await Promise.all([ask(client), pendingRestoreAt(client.url, cluster)]);
-  let answer = first;
-  // During an upgrade, any upgraded agent has the whole record.
-  await mapLimited(agents, async ({ api }) => {
-    const found = answer ?? (await ask(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch(() => undefined));
-    answer ??= found;
-  });
+  const [answer, pending] = await Promise.all([
+    askAnyUpgraded(client, agents, ask),
+    pendingRestoreAt(client.url, cluster),
+  ]);
   if (answer === undefined) note(`left out ${cluster}: ${client.url} runs an earlier release`);
   if (pending !== undefined) note(`${pc.yellow("pending")} ${pending}`);
   return (answer?.events ?? []).map((event) => ({ cluster, ...event }));
 }
 
+/** During an upgrade, any upgraded agent has the whole record. `ask` returns undefined for an agent of an earlier release. */
+export async function askAnyUpgraded<T>(
+  first: PatinaClient,
+  agents: readonly FleetAgent[],
+  ask: (agent: PatinaClient) => Promise<T | undefined>,
+): Promise<T | undefined> {
+  let answer = await ask(first);
+  await mapLimited(agents, async ({ api }) => {
+    const found = answer ?? (await ask(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch(() => undefined));
+    answer ??= found;
+  });
+  return answer;
+}
+
 function rowOf({ at, cluster, action, subject, detail, outcome, by, user, from, reason }: Event): unknown[] {
-  const colour = outcome === "done" ? pc.green : outcome === "failed" ? pc.red : pc.yellow;
-  const where = user ?? from;
-  return [
-    at.replace(/\.\d+Z$/, "Z"),
-    cluster,
-    `${action} ${subject}${detail === undefined ? "" : ` (${detail})`}`,
-    colour(outcome),
-    by.replace(/^patina:\/\/[^/]+\/client\/\w+\//, "") + (where === undefined ? "" : ` (${where})`),
-    reason,
-  ];
+  const what = `${action} ${subject}${detail === undefined ? "" : ` (${detail})`}`;
+  return [secondOf(at), cluster, what, outcomeText(outcome), whoText(by, user ?? from), reason];
+}
+
+export function secondOf(at: string): string {
+  return at.replace(/\.\d+Z$/, "Z");
+}
+
+export function outcomeText(outcome: Event["outcome"]): string {
+  return (outcome === "done" ? pc.green : outcome === "failed" ? pc.red : pc.yellow)(outcome);
+}
+
+export function whoText(by: string, where: string | undefined): string {
+  return by.replace(/^patina:\/\/[^/]+\/client\/\w+\//, "") + (where === undefined ? "" : ` (${where})`);
 }

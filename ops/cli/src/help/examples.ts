@@ -14,6 +14,8 @@ patina dev
 patina dev --machines 0 --dir /tmp/patina
 patina status
 patina status --addr https://global-1.internal:8080
+patina timeline
+patina timeline --since 24h --region iad
 patina events --since 24h
 patina events --region iad --action delete
 patina ui --port 8000

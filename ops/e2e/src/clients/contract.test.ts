@@ -122,6 +122,8 @@ test("what every agent answers", async () => {
     await at.call(API.reportEvent, { body: { action: "undo", subject: "test", outcome: "done" } });
     await at.call(API.listEvents, { query: { since: "1h", limit: 5 } });
     await at.call(API.listEvents, { query: { since: "soon" }, status: 400 });
+    await at.call(API.getTimeline, { query: { since: "1h", limit: 5 } });
+    await at.call(API.getTimeline, { query: { limit: 0 }, status: 400 });
     await at.call(API.getPendingRestore);
   }
   await worker.call(API.getDigest, { query: { buckets: "machines" } });

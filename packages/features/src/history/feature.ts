@@ -7,7 +7,8 @@ import { notConfigured } from "../on-demand.js";
 import { changesIn, machinesAt } from "./answers.js";
 import { fleetHistory } from "./fleet-history.js";
 import type { HistoryJournal } from "./journal.js";
-import { addHistoryRoutes, type HistoryPort } from "./routes.js";
+import { addHistoryRoutes, addTimelineRoute, type HistoryPort } from "./routes.js";
+import { fleetTimeline, regionTimeline } from "./timeline.js";
 
 const DAY_MS = 86_400_000;
 const wallMs = (): number => systemNow().wallMs;
@@ -45,10 +46,15 @@ export const regionalHistory: Feature<RegionalContext, typeof sections> = {
       machinesAt: async (app, atMs) => machinesAt(journal(), region, app, atMs),
     };
     addHistoryRoutes(routes, history, wallMs);
+    addTimelineRoute(routes, async (range) => regionTimeline(daemon, journal, range), wallMs);
   },
 };
 
 export const globalHistory: Feature<GlobalContext> = {
   sections: {},
-  start: ({ routes, agents, regions }) => addHistoryRoutes(routes, fleetHistory(agents, regions), wallMs),
+  start(context) {
+    const { routes, agents, regions } = context;
+    addHistoryRoutes(routes, fleetHistory(agents, regions), wallMs);
+    addTimelineRoute(routes, async (range) => fleetTimeline(context, range), wallMs);
+  },
 };

@@ -47,6 +47,10 @@ export interface Entry {
   readonly to: MachineState | null;
 }
 
+export interface AppChange extends Pick<Entry, "at" | "from" | "to"> {
+  readonly app: string;
+}
+
 export class HistoryJournal {
   readonly #db: Database;
   readonly #boot: string;
@@ -137,6 +141,20 @@ export class HistoryJournal {
       string | null,
     ][];
     return rows.map(([seq, at, table, id, from, to]) => ({ seq, at, table, id, from: stateIn(from), to: stateIn(to) }));
+  }
+
+  /** The numbers of the oldest and the newest change. */
+  get sequence(): { first: number; last: number } {
+    const sql =
+      "SELECT coalesce((SELECT min(seq) FROM changes), 1) AS first, coalesce((SELECT max(seq) FROM changes), 0) AS last";
+    return this.#sql(sql).get() as { first: number; last: number };
+  }
+
+  /** Those of the changes `first` to `last` that were made from `sinceMs` on, the last one first. */
+  changesOfAll(sinceMs: number, first: number, last: number): AppChange[] {
+    const sql = "SELECT app, at, before, after FROM changes WHERE seq BETWEEN ? AND ? AND at >= ? ORDER BY seq DESC";
+    const rows = this.#sql(sql).raw().all(first, last, sinceMs) as [string, number, string | null, string | null][];
+    return rows.map(([app, at, from, to]) => ({ app, at, from: stateIn(from), to: stateIn(to) }));
   }
 
   present(app: string, limit: number): Pick<Entry, "table" | "id" | "to">[] {

@@ -1,13 +1,20 @@
-/** The routes for an app's history, which a region answers from its journal and a router from all regions. */
+/** The routes for an app's history and the timeline, which a region answers from its journal and a router from all regions. */
 import { serve } from "@patina/api";
 import { AppError, readTime } from "@patina/base";
-import { API, HISTORY_PAGE } from "@patina/contract";
-import type { History, PastMachines } from "@patina/endpoints";
+import { API, HISTORY_PAGE, TIMELINE_PAGE } from "@patina/contract";
+import type { History, PastMachines, Timeline } from "@patina/endpoints";
 import type { Hono } from "hono";
 
 export interface HistoryRange {
   readonly sinceMs: number;
   readonly untilMs: number;
+  readonly limit: number;
+}
+
+export interface TimelineRange {
+  readonly sinceMs: number;
+  readonly nowMs: number;
+  /** Of each kind. */
   readonly limit: number;
 }
 
@@ -18,15 +25,11 @@ export interface HistoryPort {
 
 export function addHistoryRoutes(app: Hono, history: HistoryPort, wallMs: () => number): void {
   serve(app, API.getHistory, async (c) => {
-    const { since = "2h", until, limit: text } = c.req.query();
-    const limit = Number(text ?? HISTORY_PAGE.usual);
-    if (!Number.isInteger(limit) || limit < 1 || limit > HISTORY_PAGE.max) {
-      throw new AppError("bad-request", `limit=${text} is not a number from 1 to ${HISTORY_PAGE.max}`);
-    }
+    const { since = "2h", until, limit } = c.req.query();
     const range = {
       sinceMs: timeIn(since, wallMs()),
       untilMs: until === undefined ? Infinity : timeIn(until, wallMs()),
-      limit,
+      limit: limitIn(limit, HISTORY_PAGE),
     };
     const { changes, ...end } = await history.changes(c.req.param("app"), range);
     return c.body([...changes, { end }].map((line) => `${JSON.stringify(line)}\n`).join(""), 200, {
@@ -35,6 +38,25 @@ export function addHistoryRoutes(app: Hono, history: HistoryPort, wallMs: () => 
   });
   serve(app, API.getPastMachines, async (c) => {
     return await history.machinesAt(c.req.param("app"), timeIn(c.req.query("at") ?? "0s", wallMs()));
+  });
+}
+
+export function addTimelineRoute(
+  app: Hono,
+  timeline: (range: TimelineRange) => Promise<Timeline>,
+  wallMs: () => number,
+): void {
+  serve(app, API.getTimeline, async (c) => {
+    const [{ since = "1h", limit }, nowMs] = [c.req.query(), wallMs()];
+    return await timeline({ sinceMs: timeIn(since, nowMs), nowMs, limit: limitIn(limit, TIMELINE_PAGE) });
+  });
+}
+
+function limitIn(text: string | undefined, { usual, max }: { readonly usual: number; readonly max: number }): number {
+  const limit = Number(text ?? usual);
+  if (Number.isInteger(limit) && limit >= 1 && limit <= max) return limit;
+  throw new AppError("bad-request", `limit=${text} is not a number from 1 to ${max}`, {
+    hint: `Write ?limit=${usual}.`,
   });
 }
 

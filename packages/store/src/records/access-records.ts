@@ -3,7 +3,7 @@
  * releases know the table, so they replicate and restore these rows unchanged.
  */
 import { z } from "zod";
-import { RECORD_TABLES, TIME_MS_MAX } from "./cluster-records.js";
+import { RECORD_TABLES, timeMs } from "./cluster-records.js";
 import { type Details, KeyForm, parsedJson, type RecordKind } from "./kind.js";
 
 export type AccessKind<T> = RecordKind<T> & { readonly details: Details<T> };
@@ -12,7 +12,6 @@ function json<T>(schema: z.ZodType<T>): Details<T> {
   return { encode: (it) => JSON.stringify(it), decode: (text) => schema.safeParse(parsedJson(text)).data };
 }
 
-const timeMs = z.number().min(0).max(TIME_MS_MAX);
 const grant = z.object({ certificate: z.string(), signature: z.string(), at: timeMs });
 const ofTokens = (form: string) => ({
   table: RECORD_TABLES.tokens,

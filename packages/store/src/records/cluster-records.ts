@@ -1,5 +1,6 @@
 /** The records about a cluster's members, workers and orders. `access-records.ts` has those in the table of tokens. */
-import type { AbsenceRecord } from "@patina/endpoints";
+import type { AbsenceRecord, Outage } from "@patina/endpoints";
+import { z } from "zod";
 import { type Details, KeyForm, parsedJson, type RecordKind } from "./kind.js";
 
 export const RECORD_TABLES = {
@@ -83,6 +84,21 @@ const event: Details<EventDetails> = {
   },
 };
 
+export const timeMs = z.number().min(0).max(TIME_MS_MAX);
+const outageShape = z.object({
+  names: z.array(z.string()).min(1),
+  away: z.array(z.string()),
+  isStopped: z.boolean(),
+  times: z.number(),
+  firstMs: timeMs,
+  downMs: timeMs,
+  lastMs: timeMs,
+});
+const outage: Details<Omit<Outage, "key">> = {
+  encode: (it) => JSON.stringify(it),
+  decode: (it) => outageShape.safeParse(parsedJson(it)).data,
+};
+
 /** SQL for one field of an event's details. */
 export function eventField(name: string): string {
   return `iif(json_valid(db), db ->> '$.${name}', NULL)`;
@@ -108,6 +124,13 @@ export const MEMBER_RECORDS = {
     ...ofMembers("event/<key>/<outcome>"),
     details: event,
     lifetime: "with its event",
+    restore: "in-same-store",
+  },
+  /** Version 0.3.0 keeps all that begins with `event/` out of its members and through restores, and lists no key with further parts. */
+  outage: {
+    ...ofMembers("event/outage/<kind>/<key>"),
+    details: outage,
+    lifetime: "the latest 500",
     restore: "in-same-store",
   },
   member: { ...ofMembers("<node>"), lifetime: "for ever", restore: "if-running" },

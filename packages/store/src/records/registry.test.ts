@@ -4,13 +4,18 @@ import { expect, test } from "vitest";
 import { SYSTEM_TABLES } from "../tables/system-tables.js";
 import { recordKindOf, RECORD_KINDS } from "./registry.js";
 
-/** As version 0.3.0 stores them: the kind, its key, and its details. */
+/** As releases store them: the kind, its key, and its details. */
 const RELEASED: readonly (readonly [kind: string, key: string, details?: string])[] = [
   ["member", "0a1b"],
   ["departure", "0a1b/gone", "left"],
   ["absentAtRestore", "0a1b/dropped"],
   ["event", "event/9f:1", '{"atMs":5,"action":"drain","subject":"iad-1","by":"operator"}'],
   ["eventEnd", "event/9f:1/done", '{"atMs":6,"detail":"3 rows"}'],
+  [
+    "outage",
+    "event/outage/worker/9f",
+    '{"names":["iad-1"],"away":[],"isStopped":false,"times":2,"firstMs":1,"downMs":5,"lastMs":6}',
+  ],
   ["name", "0a1b"],
   ["formerName", "0a1b/rack/7"],
   ["drain", "drain", ""],

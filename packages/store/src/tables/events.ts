@@ -46,15 +46,15 @@ export interface EventFilter {
   readonly limit: number;
 }
 
-type Read = (sql: string, params?: readonly SqlValue[]) => readonly (readonly unknown[])[];
+export type Read = (sql: string, params?: readonly SqlValue[]) => readonly (readonly unknown[])[];
 
-const { event: START, eventEnd: END } = MEMBER_RECORDS;
+const { event: START, eventEnd: END, outage: OUTAGE } = MEMBER_RECORDS;
 const ROWS = rowsTable(MEMBERS_TABLE_NAME);
 const STARTS = `FROM ${ROWS} WHERE ${START.key.sql}`;
 const ENDS = `SELECT node, db FROM ${ROWS} WHERE node > ? AND node < ?`;
 
-/** All rows of the record, for a restore, which carries them into the next generation with `eventRow`. */
-export const EVENT_ROWS = `SELECT node, db FROM ${ROWS} WHERE ${START.key.sql} OR ${END.key.sql}`;
+/** All rows of the record and of outages, for a restore, which carries them into the next generation with `eventRow`. */
+export const EVENT_ROWS = `SELECT node, db FROM ${ROWS} WHERE ${START.key.sql} OR ${END.key.sql} OR ${OUTAGE.key.sql}`;
 
 export function eventRow(id: string, details: string): RowWrite {
   return { table: MEMBERS_TABLE_NAME, values: { node: id, db: details, evicted: 1n } };

@@ -25,13 +25,8 @@ export const MEMBERS_TABLE: TableSchema = must(
 
 export const MEMBERS_TABLE_NAME = MEMBERS_TABLE.name;
 
-const {
-  event: EVENT,
-  eventEnd: EVENT_END,
-  member: MEMBER,
-  departure: DEPARTURE,
-  absentAtRestore: DROPPED,
-} = MEMBER_RECORDS;
+const { member: MEMBER, departure: DEPARTURE, absentAtRestore: DROPPED } = MEMBER_RECORDS;
+const EVENT_KEYS = [MEMBER_RECORDS.event.key, MEMBER_RECORDS.eventEnd.key, MEMBER_RECORDS.outage.key];
 
 interface Enlisted {
   readonly db: DbId;
@@ -62,7 +57,7 @@ export class Members {
     this.#read = db.prepare(`${select} WHERE node = ?`).safeIntegers(true);
     this.#self = { ...self };
     for (const row of db
-      .prepare(`${select} WHERE NOT (${EVENT.key.sql} OR ${EVENT_END.key.sql})`)
+      .prepare(`${select} WHERE NOT (${EVENT_KEYS.map(({ sql }) => sql).join(" OR ")})`)
       .safeIntegers(true)
       .all() as Row[])
       this.#put(row);
@@ -75,7 +70,7 @@ export class Members {
 
   /** Call it after the row with this key has changed. */
   reload(node: string): void {
-    if ([EVENT, EVENT_END].some(({ key }) => key.partsIn(node) !== undefined)) return;
+    if (EVENT_KEYS.some((key) => key.partsIn(node) !== undefined)) return;
     const row = this.#read.get(node) as Row | undefined;
     this.#byNode.delete(node);
     this.#enlisted.delete(node);

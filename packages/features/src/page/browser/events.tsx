@@ -4,7 +4,7 @@ import type { ClusterReport } from "../documents.js";
 import { clock } from "../words.js";
 import { Badge, Panel, Table } from "./parts.js";
 
-const TONES = { done: "good", failed: "bad", interrupted: "warn", unfinished: "warn" } as const;
+export const OUTCOME_TONES = { done: "good", failed: "bad", interrupted: "warn", unfinished: "warn" } as const;
 
 /** Agents of earlier releases report no events. */
 export function Events(props: { title: string; events: ClusterReport["events"]; command: string }): JSX.Element | null {
@@ -22,7 +22,7 @@ export function Events(props: { title: string; events: ClusterReport["events"]; 
           <span class="prose">{`${action} ${subject}${detail === undefined ? "" : `: ${detail}`}`}</span>,
           user === undefined ? by : `${by} (${user})`,
           <span class="prose">{reason}</span>,
-          <Badge tone={TONES[outcome]} word={outcome} />,
+          <Badge tone={OUTCOME_TONES[outcome]} word={outcome} />,
         ]}
       />
     </Panel>

@@ -6,16 +6,18 @@ import { AppList } from "./app-list.js";
 import { AppView } from "./app-view.js";
 import { useAgeMs, usePolled } from "./data.js";
 import { FleetView } from "./fleet-view.js";
-import { FLEET, focusRow, followKey, followLink, go, regionPath, useAddress } from "./navigation.js";
+import { FLEET, focusRow, followKey, followLink, go, regionPath, TIMELINE, useAddress } from "./navigation.js";
 import { Badge, Facts, Headline, Waiting } from "./parts.js";
 import { RegionView } from "./region-view.js";
 import { TimeView } from "./time-view.js";
+import { TimelineView } from "./timeline-view.js";
 
 const OLD_AFTER_MS = 5000;
 const KEYS = [
   ["Find an app", "/"],
   ["Next row, previous row", "j k"],
   ["Go to the fleet", "g f"],
+  ["Go to the timeline", "g t"],
   ["Show these keys", "?"],
 ] as const;
 
@@ -33,6 +35,7 @@ function Page(): JSX.Element {
     if (kind === "apps" && name !== "") return <AppView key={name} app={name} fleet={fleet} />;
     if (kind === "regions" && part === "time") return <TimeView key={name} region={name} isDown={isDown} />;
     if (kind === "regions") return <RegionView key={name} region={name} />;
+    if (kind === "timeline") return <TimelineView since={searchParams.get("since")} />;
     if (kind !== "") return <Headline tone="idle" title="There is no such view" />;
     if (text === "") return <FleetView fleet={fleet} isOld={isOld} />;
     return (
@@ -60,6 +63,7 @@ function Page(): JSX.Element {
             onInput={(event) => search(event.currentTarget.value)}
           />
         </form>
+        <a href={TIMELINE}>Timeline</a>
         {polled.data &&
           (isOld ? <Badge tone="bad" word={`${duration(ageMs)} old`} /> : <Badge tone="good" word="live" />)}
         <button class="keys" onClick={() => document.querySelector("dialog")?.showModal()}>
@@ -89,7 +93,7 @@ function Trail({ kind, name, part }: { kind: string; name: string; part: string 
   return (
     <nav aria-label="Views">
       <span>
-        <a href={FLEET}>Fleet</a> / {name}
+        <a href={FLEET}>Fleet</a> / {kind === "timeline" ? "Timeline" : name}
       </span>
       {kind === "regions" && (
         <a class="tab" aria-current={part === "" && "page"} href={regionPath(name)}>

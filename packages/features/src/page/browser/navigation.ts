@@ -2,6 +2,7 @@
 import { useEffect, useState } from "preact/hooks";
 
 export const FLEET = "/ui/";
+export const TIMELINE = "/ui/timeline";
 export const appPath = (app: string): string => `/ui/apps/${encodeURIComponent(app)}`;
 export const regionPath = (region: string): string => `/ui/regions/${encodeURIComponent(region)}`;
 
@@ -36,6 +37,7 @@ export function followKey(event: KeyboardEvent): void {
   }
   if (key === "?") document.querySelector("dialog")?.showModal();
   if (key === "f" && lastKey === "g") open(FLEET);
+  if (key === "t" && lastKey === "g") open(TIMELINE);
   if (key === "j" || key === "k") focusRow(key === "j" ? 1 : -1);
   lastKey = key;
 }

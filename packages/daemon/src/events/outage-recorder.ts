@@ -1,0 +1,33 @@
+/** Records which workers or regions go down and return. One agent of a cluster does that, and a failed write is made up for by a later one. */
+import { messageOf } from "@patina/base";
+import { type Outage, OutagePace, outageWrites, type Sight } from "@patina/endpoints";
+import { MEMBERS_TABLE_NAME, outageDeletion, type OutageKind, outageRow, readOutages } from "@patina/store";
+import { everySecondsAlone, newDbId } from "@patina/system";
+import type { Daemon } from "../daemon.js";
+
+/** Those that fail within this time are noticed together. */
+const LOOK_EVERY_SECONDS = 2;
+
+/** `look` returns undefined unless this agent is in charge. */
+export function recordOutages(daemon: Daemon, kind: OutageKind, look: () => Sight | undefined): void {
+  const pace = new OutagePace();
+  let records: Outage[] | undefined;
+  daemon.onEvent((event) => {
+    if (event.kind === "changed" && event.rows.some(({ table }) => table === MEMBERS_TABLE_NAME)) records = undefined;
+  });
+  const record = async (): Promise<void> => {
+    const { monotonicMs, wallMs } = daemon.now();
+    const sight = pace.allows(monotonicMs) ? look() : undefined;
+    if (sight === undefined) return;
+    records ??= readOutages((sql, params) => daemon.store.read(sql, params), kind);
+    const { written, dropped } = outageWrites(records, sight, Math.floor(wallMs), newDbId);
+    if (written.length === 0) return;
+    pace.spend(monotonicMs);
+    const rows = [...dropped.map((key) => outageDeletion(kind, key)), ...written.map((it) => outageRow(kind, it))];
+    const outcome = await daemon.write({ kind: "rows", rows });
+    records = undefined;
+    if (!outcome.ok) throw outcome.error;
+  };
+  const warn = (thrown: unknown): void => daemon.log.warn({ error: messageOf(thrown) }, "cannot record an outage yet");
+  daemon.onStop(everySecondsAlone(LOOK_EVERY_SECONDS, async () => record().catch(warn)));
+}

@@ -1,0 +1,78 @@
+/** Words the entries of the timeline. Details have durations and no times, since each reader has a time zone of its own. */
+import { changeBetween, type Outage, type TimelineEntry } from "@patina/endpoints";
+import type { OutageKind } from "@patina/store";
+import type { AppChange } from "./journal.js";
+
+const NAMED_MAX = 3;
+/** An app's changes with shorter pauses between them are one entry, as those of a deploy are. */
+const PAUSE_MS = 120_000;
+/** States are the users' own words, so an app may have any number. */
+const STATES_NAMED_MAX = 5;
+
+const iso = (ms: number): string => new Date(ms).toISOString();
+
+/** The latest first, so that a return stays above its outage if both have one time. */
+export function outageEntries(cluster: string, kind: OutageKind, outage: Outage): TimelineEntry[] {
+  const { names, away, isStopped, times, firstMs, downMs, lastMs } = outage;
+  const back = names.filter((name) => !away.includes(name));
+  const entry = (action: string, atMs: number, some: readonly string[], details: readonly string[]): TimelineEntry => {
+    const rest = some.length > NAMED_MAX ? ` and ${some.length - NAMED_MAX} more` : "";
+    const subject = `${kind}${some.length === 1 ? "" : "s"} ${some.slice(0, NAMED_MAX).join(", ")}${rest}`;
+    return { at: iso(atMs), cluster, kind, action, subject, detail: details.filter(Boolean).join("; "), names: some };
+  };
+  const down = entry("down", downMs, names, [
+    isStopped ? "stopped" : kind === "region" ? "lost by the routers" : "no answer",
+    times > 1 ? `${times} times in ${duration(downMs - firstMs)}` : "",
+    away.length === 0 ? "" : back.length === 0 ? "not back" : `${away.length} not back`,
+  ]);
+  if (back.length === 0) return [down];
+  const after = `${back.length === 1 ? "" : "the last "}after ${duration(lastMs - downMs)}`;
+  return [entry("return", lastMs, back, [after]), down];
+}
+
+interface Burst {
+  readonly app: string;
+  firstMs: number;
+  lastMs: number;
+  readonly counts: Map<string, number>;
+}
+
+/** Sums up changes, which come about in the order of their times, the newest first. */
+export class AppBursts {
+  readonly #all: Burst[] = [];
+  readonly #earliest = new Map<string, Burst>();
+
+  add({ app, at, from, to }: AppChange): void {
+    let burst = this.#earliest.get(app);
+    if (burst === undefined || at < burst.firstMs - PAUSE_MS || at > burst.lastMs + PAUSE_MS) {
+      burst = { app, firstMs: at, lastMs: at, counts: new Map() };
+      this.#earliest.set(app, burst);
+      this.#all.push(burst);
+    }
+    [burst.firstMs, burst.lastMs] = [Math.min(burst.firstMs, at), Math.max(burst.lastMs, at)];
+    const change = changeBetween(from, to);
+    const word = burst.counts.has(change) || burst.counts.size < STATES_NAMED_MAX ? change : "other";
+    burst.counts.set(word, (burst.counts.get(word) ?? 0) + 1);
+  }
+
+  get size(): number {
+    return this.#all.length;
+  }
+
+  /** The latest ones. Changes before `unreadMs` were not read, so a burst that may have begun earlier has "at least". */
+  entries(cluster: string, limit: number, unreadMs = -Infinity): TimelineEntry[] {
+    const latest = this.#all.toSorted((a, b) => b.lastMs - a.lastMs).slice(0, limit);
+    return latest.map(({ app, firstMs, lastMs, counts }) => {
+      const changes = [...counts].sort(([a], [b]) => (a < b ? 1 : -1)).map(([word, count]) => `${count} ${word}`);
+      const span = lastMs - firstMs < 1000 ? "" : ` in ${duration(lastMs - firstMs)}`;
+      const detail = `${firstMs - PAUSE_MS <= unreadMs ? "at least " : ""}${changes.join(", ")}${span}`;
+      return { at: iso(lastMs), cluster, kind: "app", action: "change", subject: app, detail };
+    });
+  }
+}
+
+export function duration(ms: number): string {
+  const seconds = Math.max(0, Math.round(ms / 1000));
+  if (seconds < 100) return `${seconds} s`;
+  return seconds < 6000 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`;
+}

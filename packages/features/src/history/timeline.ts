@@ -1,0 +1,95 @@
+/** Puts the timeline together from events, outages and the journal. Manual: ops/guide/operate/events.md. */
+import { setImmediate } from "node:timers/promises";
+import type { PatinaClient } from "@patina/api";
+import { AppError, messageOf } from "@patina/base";
+import { API } from "@patina/contract";
+import type { Daemon } from "@patina/daemon";
+import { mergeTimelines, type Timeline, type TimelineEntry } from "@patina/endpoints";
+import { type OutageKind, readOutages } from "@patina/store";
+import type { GlobalContext } from "../context.js";
+import type { HistoryJournal } from "./journal.js";
+import type { TimelineRange } from "./routes.js";
+import { AppBursts, duration, outageEntries } from "./timeline-entries.js";
+
+/** The journal has no index by time, which each write would pay for. So one answer reads its latest changes, in steps. */
+const CHANGES_READ = { max: 100_000, perStep: 2000 };
+const REGION_TIMEOUT_MS = 4000;
+
+export async function regionTimeline(
+  daemon: Daemon,
+  journal: () => HistoryJournal,
+  range: TimelineRange,
+): Promise<Timeline> {
+  const { name: cluster } = daemon.store.cluster;
+  // Operations and outages matter most while the journal fails.
+  const apps = await changedApps(cluster, journal, range).catch((thrown: unknown) => ({
+    gaps: [{ cluster, reason: messageOf(thrown) }],
+  }));
+  return mergeTimelines([recorded(daemon, "worker", range), apps], range.limit);
+}
+
+export async function fleetTimeline(
+  { daemon, agents, regions }: Pick<GlobalContext, "daemon" | "agents" | "regions">,
+  range: TimelineRange,
+): Promise<Timeline> {
+  const query = { since: new Date(range.sinceMs).toISOString(), limit: range.limit };
+  const request = async (client: PatinaClient): Promise<Timeline> => {
+    const answer = await client.callIfThere(API.getTimeline, { query, timeoutMs: REGION_TIMEOUT_MS });
+    if (answer !== undefined) return answer;
+    throw new AppError("not-ready", "it runs an earlier release; `patina events` lists its operations");
+  };
+  const parts = regions()
+    .toSorted()
+    .map(async (cluster) =>
+      agents
+        .ask(cluster, request, ({ gaps }) => gaps.length === 0)
+        .catch((thrown: unknown) => ({ missing: [{ cluster, reason: messageOf(thrown) }] })),
+    );
+  return mergeTimelines([...(await Promise.all(parts)), recorded(daemon, "region", range)], range.limit);
+}
+
+function recorded({ store, events }: Daemon, kind: OutageKind, { sinceMs, limit }: TimelineRange): Partial<Timeline> {
+  const { name: cluster } = store.cluster;
+  const operations = events
+    .list({ sinceMs, action: undefined, limit: limit + 1 })
+    .map(({ at, action, subject, detail, outcome, by, user, reason }): TimelineEntry => {
+      return { at, cluster, kind: "operation", action, subject, detail, outcome, by, user, reason };
+    });
+  const outages = readOutages((sql, params) => store.read(sql, params), kind)
+    .filter(({ lastMs }) => lastMs >= sinceMs)
+    .flatMap((outage) => outageEntries(cluster, kind, outage))
+    .filter(({ at }) => Date.parse(at) >= sinceMs);
+  return { entries: [...operations, ...outages] };
+}
+
+export async function changedApps(
+  cluster: string,
+  journal: () => HistoryJournal,
+  { sinceMs, nowMs, limit }: TimelineRange,
+  { max, perStep } = CHANGES_READ,
+): Promise<Partial<Timeline>> {
+  const [bursts, opened] = [new AppBursts(), journal()];
+  const { first, last } = opened.sequence;
+  const floor = Math.max(first, last - max + 1);
+  let oldestMs: number | undefined;
+  // A change arrives with the time of its write, so old ones may lie between new ones, and no step can be left out.
+  for (let end = last; end >= floor; end -= perStep) {
+    const changes = opened.changesOfAll(sinceMs, Math.max(floor, end - perStep + 1), end);
+    for (const change of changes) bursts.add(change);
+    oldestMs = changes.at(-1)?.at;
+    await setImmediate();
+  }
+  const unreadMs = floor > first ? oldestMs : undefined;
+  const ago = (ms: number): string => `${duration(nowMs - ms)} ago`;
+  const gap = opened.gaps().findLast(({ to }) => to >= sinceMs);
+  const reasons = [
+    unreadMs !== undefined && `only its latest ${max} changes were read, back to ${ago(unreadMs)}`,
+    opened.completeSinceMs > sinceMs && `its history began ${ago(opened.completeSinceMs)}`,
+    gap !== undefined && `its history has a gap of ${duration(gap.to - gap.from)}, until ${ago(gap.to)}`,
+  ];
+  return {
+    entries: bursts.entries(cluster, limit, unreadMs),
+    more: { app: Math.max(0, bursts.size - limit) },
+    gaps: reasons.flatMap((reason) => (reason === false ? [] : { cluster, reason })),
+  };
+}

@@ -1,0 +1,100 @@
+/** What has changed in the fleet: operations, outages and apps, the newest first. */
+import type { Timeline, TimelineEntry } from "@patina/endpoints";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { clock, count, number } from "../words.js";
+import { usePolled } from "./data.js";
+import { OUTCOME_TONES } from "./events.js";
+import { appPath, go, regionPath, TIMELINE } from "./navigation.js";
+import { Badge, Headline, Panel, Table, Waiting } from "./parts.js";
+
+const SPANS = { "10m": "10 minutes", "1h": "hour", "24h": "day", "7d": "week" } as const;
+const FILTERS = {
+  All: ["operation", "region", "worker", "app"],
+  Outages: ["region", "worker"],
+  Operations: ["operation"],
+  Apps: ["app"],
+} as const satisfies Record<string, readonly TimelineEntry["kind"][]>;
+/** Of each kind. */
+const ENTRIES_MAX = 200;
+const POLL_EVERY_MS = 5000;
+
+export function TimelineView(props: { since: string | null }): JSX.Element {
+  const since = Object.hasOwn(SPANS, props.since ?? "") ? (props.since as keyof typeof SPANS) : "1h";
+  const [filter, setFilter] = useState<keyof typeof FILTERS>("All");
+  const polled = usePolled<Timeline>(`/v1/timeline?since=${since}&limit=${ENTRIES_MAX}`, POLL_EVERY_MS);
+  if (polled.data === undefined) return <Waiting {...polled} />;
+  const { entries, more, missing, gaps } = polled.data;
+  const kinds: readonly TimelineEntry["kind"][] = FILTERS[filter];
+  const leftOut = kinds.reduce((sum, kind) => sum + (more[kind] ?? 0), 0);
+  const notes = [
+    ...(leftOut > 0 ? [`At least ${number(leftOut)} earlier ones are left out.`] : []),
+    ...gaps.map(({ cluster, reason }) => `Changes of apps in ${cluster} may be missing: ${reason}.`),
+  ];
+  const spans = Object.entries(SPANS).map(([span, name]) => (
+    <button aria-pressed={span === since} onClick={() => go(`${TIMELINE}?since=${span}`, "replaceState")}>
+      Last {name}
+    </button>
+  ));
+  const filters = (Object.keys(FILTERS) as (keyof typeof FILTERS)[]).map((name) => (
+    <button aria-pressed={name === filter} onClick={() => setFilter(name)}>
+      {name}
+    </button>
+  ));
+  return (
+    <>
+      <Headline tone={missing.length > 0 ? "warn" : "idle"} title={`What changed in the last ${SPANS[since]}`}>
+        {polled.isCurrent ? summary(polled.data) : "Loading."}
+        {missing.map(({ cluster, reason }) => ` Nothing from ${cluster}: ${reason}.`)} {polled.error?.text}
+      </Headline>
+      <Panel title="Timeline" aside={<code>patina timeline --since {since}</code>}>
+        <div class="legend timeline-choices">
+          <div class="aside">{filters}</div>
+          <div class="aside">{spans}</div>
+        </div>
+        <Table
+          label="Timeline"
+          head={["When", "Where", "What", "Of", "Details"]}
+          rows={entries.filter(({ kind }) => kinds.includes(kind))}
+          first={50}
+          cells={cellsOf}
+        />
+        {notes.length > 0 && <p class="note">{notes.join(" ")}</p>}
+      </Panel>
+    </>
+  );
+}
+
+function summary({ entries, more }: Timeline): string {
+  const part = (filter: keyof typeof FILTERS, noun: string, found: number): string =>
+    `${FILTERS[filter].some((kind) => kind in more) ? "at least " : ""}${count(found, noun)}`;
+  const apps = new Set(entries.flatMap(({ kind, subject }) => (kind === "app" ? subject : [])));
+  const outages = entries.filter(({ kind, action }) => kind !== "operation" && action === "down");
+  const operations = entries.filter(({ kind }) => kind === "operation");
+  return `It had ${part("Outages", "outage", outages.length)}, ${part("Operations", "operation", operations.length)} and ${part("Apps", "changed app", apps.size)}.`;
+}
+
+function cellsOf(entry: TimelineEntry): (JSX.Element | string)[] {
+  const { at, cluster, kind, action, subject, detail, names, outcome, by, user, reason } = entry;
+  const tone = outcome !== undefined && outcome !== "done" ? OUTCOME_TONES[outcome] : "idle";
+  const [region] = kind === "region" && names?.length === 1 ? names : kind === "worker" ? [cluster] : [];
+  const address = kind === "app" ? appPath(subject) : region && regionPath(region);
+  const who = by && `by ${by}${user === undefined ? "" : ` (${user})`}`;
+  return [
+    clock(at),
+    cluster,
+    <Badge tone={action === "down" ? "bad" : action === "return" ? "good" : tone} word={action} />,
+    <span class="timeline-subject" title={names?.join(", ")}>
+      {address === undefined ? (
+        subject
+      ) : (
+        <a data-row href={address}>
+          {subject}
+        </a>
+      )}
+    </span>,
+    <span class="prose">
+      {[outcome !== "done" && outcome, detail, who, reason && `“${reason}”`].filter(Boolean).join(" · ")}
+    </span>,
+  ];
+}

@@ -1,0 +1,27 @@
+/** The rows that record which workers or regions went down and returned. `outages.ts` of `endpoints` decides what they say. */
+import type { RowWrite } from "@patina/base";
+import type { Outage } from "@patina/endpoints";
+import { MEMBER_RECORDS } from "../records/cluster-records.js";
+import { eventRow, type Read } from "./events.js";
+import { rowsTable } from "./layout.js";
+import { MEMBERS_TABLE_NAME } from "./members.js";
+
+export type OutageKind = "worker" | "region";
+
+const { key: KEY, details: DETAILS } = MEMBER_RECORDS.outage;
+
+export function readOutages(read: Read, kind: OutageKind): Outage[] {
+  const sql = `SELECT node, db FROM ${rowsTable(MEMBERS_TABLE_NAME)} WHERE node > ? AND node < ?`;
+  return read(sql, KEY.boundsOf(kind)).flatMap(([id, json]) => {
+    const [key, details] = [KEY.partsIn(String(id))?.[1], DETAILS.decode(String(json))];
+    return key === undefined || details === undefined ? [] : [{ key, ...details }];
+  });
+}
+
+export function outageRow(kind: OutageKind, { key, ...details }: Outage): RowWrite {
+  return eventRow(KEY.of(kind, key), DETAILS.encode(details));
+}
+
+export function outageDeletion(kind: OutageKind, key: string): RowWrite {
+  return { table: MEMBERS_TABLE_NAME, values: { node: KEY.of(kind, key) }, deleted: true };
+}

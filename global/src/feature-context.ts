@@ -31,6 +31,7 @@ export function featureContext({ daemon, routes, rib, files, reloads, borders, r
     regions,
     endpointRules: config.endpointRules,
     agents: regionRequests(router.links),
+    isIndexLoaded: () => reloads.isLoaded,
     view: router.view,
     isSwitchedOff: (name) => files.switches.features.some((off) => off === name),
     followCatalog: catalogOnDemand(daemon, {

@@ -7,14 +7,13 @@ import { Routers } from "./routers/routers.js";
 import { BorderDriver } from "./border/border-driver.js";
 import { regionalConfigSchema } from "./config.js";
 import * as features from "./features.js";
-import { appNames } from "./machines/app-list.js";
 import { Detail } from "./machines/detail.js";
 import { silentNodesIn } from "./machines/silent-nodes.js";
 import { openWorkerView } from "./placement/worker-view.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
-import { watchHealth } from "./workers/health-census.js";
 import { recordWorkerOutages } from "./workers/outages.js";
+import { serveHealth } from "./workers/hurt-apps-route.js";
 import { WorkerParts } from "./workers/worker-parts.js";
 
 await runProgram({
@@ -58,6 +57,7 @@ await runProgram({
       });
       const { routes, handlers } = regionalRoutes({ daemon, border, workers, detail, worker, endpointRules, routers });
       const followCatalog = catalogOnDemand(daemon, worker.catalog);
+      const knownHurt = serveHealth(routes, { daemon, workers, detail, endpointRules });
       const context = {
         daemon,
         routes,
@@ -65,12 +65,11 @@ await runProgram({
         view: worker.view,
         ownRegion: config.cluster.name,
         followCatalog,
+        knownHurt,
         isSwitchedOff: () => false,
       };
       workers.start();
       stopTicking = everySeconds(1, () => workers.tick());
-      const [isInCharge, apps] = [() => workers.lifeCycle.isInCharge, async () => appNames(daemon, detail)];
-      watchHealth({ daemon, vouching: workers.vouching, rules: endpointRules, isInCharge, apps });
       recordWorkerOutages(daemon, workers);
       await finder.start();
       await daemon.serve<RegionalContext>(context, Object.values(features), handlers);

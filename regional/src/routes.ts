@@ -22,6 +22,7 @@ import { parseToken, type Waiting } from "./placement/read-your-writes.js";
 import type { WorkerView } from "./placement/worker-view.js";
 import { ReleasedStreams } from "./machines/released-streams.js";
 import type { WorkerParts } from "./workers/worker-parts.js";
+import { addWorkerReportRoute } from "./workers/worker-report.js";
 
 const WAIT_DEFAULT_MS = 1000;
 
@@ -55,6 +56,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   serve(app, API.listRegionApps, async () => appList(daemon, detail));
   serve(app, API.explainInRegion, (c) => explainApp({ ...parts, vouching: workers.vouching }, c.req.param("app")));
   addBorderRoutes(app, parts);
+  addWorkerReportRoute(app, parts);
   serve(app, API.getPlacement, async (c) => {
     const waited = await waitedOf(c, waiting);
     const query = new URL(c.req.url).searchParams;

@@ -9,6 +9,7 @@ const TIMEOUT_MS = 2000;
 
 export function regionRequests(links: RegionLinks): RegionRequests {
   return {
+    isLost: (region) => links.find(region)?.contact === "lost",
     async ask(region, request, isWhole = () => true) {
       const link = links.find(region);
       if (link === undefined)

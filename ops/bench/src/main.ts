@@ -25,6 +25,7 @@ import { acrossTiers } from "./suites/across-tiers.js";
 import { largeMapSuite } from "./suites/large-map.js";
 import { storeSuite } from "./suites/store/suite.js";
 import type { Suite } from "./suites/suite.js";
+import { hurtAppsSuite } from "./suites/hurt-apps.js";
 import { toolsSuite } from "./suites/tools.js";
 import { besideReleaseSuite } from "./suites/beside-release.js";
 import { latencyBesideSuite } from "./suites/beside-release-latency.js";
@@ -47,6 +48,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["restore", restoreSuite],
   ["tools", toolsSuite],
   ["drain", drainSuite],
+  ["hurt-apps", hurtAppsSuite],
   ["xds", xdsSuite],
   ["growth", growthSuite],
   ["merge", mergeSuite],
@@ -69,6 +71,7 @@ const ONLY_WHEN_NAMED = [
   "merge",
   "tools",
   "drain",
+  "hurt-apps",
   "xds",
   "growth",
   "disruptions",

@@ -31,8 +31,8 @@ export const PLANTED_YEAR = [
   {
     name: "year: status is green while an agent is cut off",
     file: "ops/cli/src/commands/status.ts",
-    from: "problems.length > 0)) process.exitCode",
-    to: 'problems.some((text) => text.includes("does not answer")))) process.exitCode',
+    from: 'severity === "problem")) process.exitCode',
+    to: 'severity === "problem") && all.some(({ name }) => name === "silent-agent")) process.exitCode',
     test: YEAR,
     complaint: /status: it is green/,
   },

@@ -10,7 +10,7 @@ import { type Finding, findInTree, type Import, importsOf, type Rule, type Sourc
 const LAYERS: readonly (readonly string[])[] = [
   ["base", "client", "sqlite"],
   ["system", "endpoints"],
-  ["moves"],
+  ["moves", "health"],
   ["membership", "gossip", "border", "placement", "store", "security", "consul-protocol"],
   ["replication", "queries", "view", "contract"],
   ["api", "checkpoint", "telemetry", "data-dir"],
@@ -38,6 +38,7 @@ const PURE: ReadonlySet<string> = new Set([
   "gossip",
   "border",
   "moves",
+  "health",
   "placement",
   "replication",
 ]);

@@ -134,6 +134,8 @@ export interface Readiness {
   readonly warnings?: readonly string[];
   /** Those of the warnings that make `patina status` fail. */
   readonly problems?: readonly string[];
+  /** The warnings with their names and remedies. */
+  readonly findings?: Answer<Api["getReadiness"]>["findings"];
   /** When this agent's certificate has ended, in ISO 8601. */
   readonly certificate_ended?: string;
   /** Set if an operator has to act: a stable error code and the remedy. */
@@ -195,6 +197,8 @@ export interface CheckpointsPort {
   drill(id: string): Promise<Answer<Api["drillCheckpoint"]>>;
   /** What the members know about checkpoints, without a request to the object store. */
   notes(): readonly { readonly level: string; readonly manifest: string; readonly atMs: number }[];
+  /** For how long changes have waited for a checkpoint. */
+  waitingMs(): number;
   /** By table, the number of this agent's rows that the checkpoint lacks or has in another state. */
   beyond(id: string): Promise<Readonly<Record<string, number>>>;
 }

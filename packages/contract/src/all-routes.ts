@@ -5,6 +5,7 @@ import { appRoutes } from "./routes/apps.js";
 import { clusterRoutes } from "./routes/cluster.js";
 import { dataRoutes } from "./routes/data.js";
 import { eventRoutes } from "./routes/events.js";
+import { healthRoutes } from "./routes/health.js";
 import { pageRoutes } from "./routes/page.js";
 import { recoveryRoutes } from "./routes/recovery.js";
 import { tierRoutes } from "./routes/tiers.js";
@@ -20,6 +21,7 @@ export type Api = typeof appRoutes &
   typeof eventRoutes &
   typeof timelineRoutes &
   typeof tierRoutes &
+  typeof healthRoutes &
   typeof pageRoutes;
 
 export const API: Api = {
@@ -32,6 +34,7 @@ export const API: Api = {
   ...eventRoutes,
   ...timelineRoutes,
   ...tierRoutes,
+  ...healthRoutes,
   ...pageRoutes,
 };
 
@@ -45,5 +48,6 @@ export const ROUTES_BY_TOPIC: Readonly<Record<string, Readonly<Record<string, Ro
   Access: accessRoutes,
   Events: { ...eventRoutes, ...timelineRoutes },
   "Between the tiers": tierRoutes,
+  Health: healthRoutes,
   "The web page": pageRoutes,
 };

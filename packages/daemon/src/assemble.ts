@@ -1,5 +1,6 @@
 /** Opens the parts of an agent in one order: data directory, store, readers, gossip, checkpoints, metrics and access. */
 import { join } from "node:path";
+import { ALERTED_SEVERITIES } from "@patina/health";
 import { defaultAgentConfig } from "@patina/replication";
 import type { FleetPort } from "@patina/api";
 import type { AppError } from "@patina/base";
@@ -33,7 +34,6 @@ import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 import { Integrity } from "./maintenance/integrity.js";
 import { startAbove } from "./replaced-errors.js";
 import { SchemaWatch } from "./schema/schema-watch.js";
-import { FINDINGS } from "./setup-faults/findings.js";
 import { type SetupFaults, watchSetup } from "./setup-faults/setup-faults.js";
 import { openTransport, watchSecurity } from "./security/transport.js";
 import { sqlLimits } from "./sql/sql-limits.js";
@@ -129,7 +129,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   watchParts({ setupFaults, access, listeners, security: watch, time }, schemas);
   watchDisk({ dataDir, store, setupFaults, closing }, onFatal);
   closing.add(() => setupFaults.close());
-  metrics.watchSetup(FINDINGS, () => setupFaults.found);
+  metrics.watchSetup(ALERTED_SEVERITIES, () => setupFaults.found);
   return {
     config,
     log,

@@ -2,6 +2,7 @@
 import { type AgentPort, agentRoutes, type Asker, type ExtraHandlers, httpProtocol } from "@patina/api";
 import type { Now, Write, WriteOutcome } from "@patina/base";
 import { type DataDir } from "@patina/data-dir";
+import type { FindingName } from "@patina/health";
 import { type LiveQueriesHost, type ReaderPool } from "@patina/queries";
 import { type AgentStore, rewriteAt, SalvageFiles } from "@patina/recovery";
 import type { Credentials } from "@patina/security";
@@ -23,7 +24,6 @@ import { notifySystemd } from "./readiness/notify-systemd.js";
 import { whyUnready } from "./setup-faults/lag.js";
 import { readinessOf } from "./readiness/readiness.js";
 import { waysOf } from "./setup-faults/ways.js";
-import type { SetupFault } from "./setup-faults/findings.js";
 import type { FaultText } from "./setup-faults/setup-faults.js";
 import { digestReport, ownersPort } from "./store-ports.js";
 
@@ -132,12 +132,12 @@ export class Daemon {
   }
 
   /** Shows a further fault in `/readyz`, `patina status`, the page and the metrics while `text` returns one. */
-  watchFault(fault: SetupFault, text: FaultText, afterSeconds?: number): void {
+  watchFault(fault: FindingName, text: FaultText, afterSeconds?: number): void {
     this.#parts.setupFaults.watch(fault, text, afterSeconds);
   }
 
   /** Shows a watched fault now, instead of within a second. */
-  lookAtFault(fault: SetupFault): void {
+  lookAtFault(fault: FindingName): void {
     this.#parts.setupFaults.lookAt(fault);
   }
 
@@ -237,6 +237,11 @@ export class Daemon {
       });
     }
     if (this.#parts.notifies) this.onStop(notifySystemd(() => this.agent.readiness(), this.log));
+  }
+
+  /** For how long changes have waited for a checkpoint. Undefined without an object store. */
+  get checkpointWaitingMs(): number | undefined {
+    return this.#parts.agentStore && this.#parts.checkpoints.waitingMs();
   }
 
   /** Stops serving requests, leaves the cluster, and closes everything, then throws the first error. */

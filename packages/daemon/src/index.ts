@@ -22,4 +22,3 @@ export { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 export { revokedDigest } from "./access/revoked-hosts.js";
 export { PATINA } from "./events/event-record.js";
 export { recordOutages } from "./events/outage-recorder.js";
-export { FINDINGS } from "./setup-faults/findings.js";

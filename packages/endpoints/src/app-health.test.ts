@@ -1,7 +1,7 @@
 /** Which machines count as passing, failing and silent. */
 import { expect, test } from "vitest";
 import { healthOf, isAllFailing } from "./app-health.js";
-import { defaultEndpointRules, listMachines, type MachineRow } from "./judge.js";
+import { defaultEndpointRules, listMachines, type MachineRow, troubleOf } from "./judge.js";
 import { tagsOf } from "./labels.js";
 import type { Out } from "./out.js";
 
@@ -29,4 +29,17 @@ test("silence hides a check's result, and a drained machine is in no count", () 
 test("only checks make an app all failing", () => {
   const apps = [[TAGGED, STOPPED], [TAGGED, PASSING], [STOPPED], []];
   expect(apps.map((rows) => isAllFailing(health(rows)))).toEqual([true, false, false, false]);
+});
+
+test.each([
+  ["passing", PASSING, {}],
+  ["passing", { ...PASSING, address: "" }, {}],
+  ["invalid-address", { ...PASSING, address: "http://1.2.3.4:80" }, {}],
+  ["drained", PASSING, { workers: { w: "drained" } }],
+  ["registrar-down", TAGGED, { registrars: ["w/file/"] }],
+  ["failed-check", TAGGED, {}],
+  [undefined, TAGGED, { checks: { "w/file/c": "maintenance: deploy" } }],
+  [undefined, STOPPED, { workers: { w: "drained" } }],
+] as const)("a row's trouble is %s: %j, %j", (trouble, machine, out) => {
+  expect(troubleOf({ region: "iad", instances: [machine], out }, machine, defaultEndpointRules)).toBe(trouble);
 });

@@ -1,6 +1,6 @@
 /** Counts an app's machines by their health, for metrics and warnings. */
 import type { ListedMachine } from "./judge.js";
-import { isFailing, isLastResort } from "./out.js";
+import { type Cause, isFailing, isLastResort } from "./out.js";
 
 export const HEALTHS = ["passing", "failing", "silent"] as const;
 /** Stopped and drained machines, and those in maintenance, are in no count. */
@@ -22,3 +22,20 @@ export function healthOf(machines: readonly ListedMachine[], before = NO_MACHINE
 export function isAllFailing({ passing, failing }: AppHealth): boolean {
   return passing === 0 && failing > 0;
 }
+
+/** As causes of a whole app's trouble in one region. */
+export const CAUSE_TEXTS: Readonly<Record<Cause, string>> = {
+  "region-drained": "the region is drained",
+  "region-lost": "the region does not answer",
+  removed: "the worker was removed",
+  drained: "the worker is drained",
+  "shut-down": "the worker has shut down",
+  evicted: "the worker was evicted",
+  left: "the worker's agent is stopped",
+  renamed: "the worker has another name now",
+  "former-host": "the machines came from a former host",
+  "worker-down": "the worker is silent",
+  "registrar-down": "the registrar is silent",
+  "failed-check": "checks fail",
+  "invalid-address": "the address is invalid",
+};

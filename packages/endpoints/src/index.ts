@@ -1,7 +1,7 @@
 /** Where an app can be reached: endpoints, the health of their workers, and which region counts for a machine that moves. */
 export { AbsenceCount, absenceOf, areAutoRemoved, areGivenUp, type MissedHost } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
-export { type AppHealth, healthOf, HEALTHS, isAllFailing, NO_MACHINES } from "./app-health.js";
+export { type AppHealth, CAUSE_TEXTS, healthOf, HEALTHS, isAllFailing, NO_MACHINES } from "./app-health.js";
 export {
   ClusterLeases,
   clusterOfSource,
@@ -26,6 +26,7 @@ export {
   type MachineRow,
   type RegionMachines,
   reasonFor,
+  troubleOf,
   whyOut,
   WORKER_COLUMN,
 } from "./judge.js";
@@ -61,7 +62,7 @@ export {
   placesOf,
   withTrustedCopies,
 } from "./move-notes.js";
-export { isFailing, type Bar, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
+export { isFailing, type Bar, type Cause, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
 export {
   RegistrarLeases,
   UnwrittenLapses,

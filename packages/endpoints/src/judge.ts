@@ -3,7 +3,16 @@ import { type Address, parseAddress } from "./address.js";
 import type { Whereabouts } from "./fields.js";
 import type { MachineRow } from "./labels.js";
 import { type Moves, placesOf } from "./move-notes.js";
-import { failedCheck, isLastResort, type Out, type Reason, REASON_TEXTS, reasonOf } from "./out.js";
+import {
+  type Cause,
+  failedCheck,
+  isFailing,
+  isLastResort,
+  type Out,
+  type Reason,
+  REASON_TEXTS,
+  reasonOf,
+} from "./out.js";
 
 export type { MachineRow };
 
@@ -92,6 +101,22 @@ export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointR
   if (unmet !== undefined) return failedCheck(id, region.out, row) ?? `its ${unmet} is ${String(valueOf(row, unmet))}`;
   if (reason !== undefined) return REASON_TEXTS[reason];
   return addressOf(row, rules) === undefined ? `its ${rules.addressColumn} is empty or invalid` : undefined;
+}
+
+/**
+ * Whether a row passes, and otherwise why not. Undefined for one that is not meant to serve, such as a stopped one. A started row without
+ * an address passes, since a batch job needs none.
+ */
+export function troubleOf(
+  region: RegionMachines,
+  row: MachineRow,
+  rules: EndpointRules,
+): Cause | "passing" | undefined {
+  const { id, reason } = standingOf({ region: region.region, row, hosts: region.hosts }, region.out, rules);
+  if (unmetIn(row, rules) !== undefined)
+    return isFailing(failedCheck(id, region.out, row)) ? (reason ?? "failed-check") : undefined;
+  const isGiven = (valueOf(row, rules.addressColumn) ?? "") !== "";
+  return reason ?? (isGiven && addressOf(row, rules) === undefined ? "invalid-address" : "passing");
 }
 
 /** From the most useful row down: it passes, it is the last resort, it is started, it is not, and it has no address. */

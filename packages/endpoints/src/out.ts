@@ -21,6 +21,9 @@ export interface Out {
 
 export type Reason = Bar | "former-host" | "region-drained" | "region-lost" | "worker-down" | "registrar-down";
 
+/** Why a machine that is meant to serve does not pass. */
+export type Cause = Reason | "failed-check" | "invalid-address";
+
 export const REASON_TEXTS: Readonly<Record<Reason, string>> = {
   "region-drained": "its region is drained",
   "region-lost": "its region does not answer",

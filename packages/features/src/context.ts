@@ -1,5 +1,6 @@
 /** What a tier offers to its features. A feature that asks for less can run in more tiers. */
 import type { PatinaClient } from "@patina/api";
+import type { Answer, Api } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { Rib } from "@patina/placement";
@@ -18,6 +19,8 @@ export interface RegionalContext extends AgentContext {
   readonly view: View;
   /** Only a worker has one. */
   readonly ownRegion?: string;
+  /** At the worker that is in charge of its region: the apps that have no passing machine. */
+  readonly knownHurt?: () => Answer<Api["listHurtApps"]> | undefined;
   /** All machines of the fleet at a router, and of its region at a worker. The first call begins to follow them. */
   readonly followCatalog: () => FollowedCatalog;
   /** Whether an operator has used `patina switch` on this name. Only routers have switches. */
@@ -45,9 +48,13 @@ export interface GlobalContext extends RegionalContext {
   /** The nearest first. */
   readonly regions: () => readonly string[];
   readonly agents: RegionRequests;
+  /** False after a start, until the map has every row of the index. */
+  readonly isIndexLoaded: () => boolean;
 }
 
 export interface RegionRequests {
+  /** Whether this router sends the region's traffic elsewhere. */
+  isLost(region: string): boolean;
   /** Tries further agents after an error, or after an answer that is not `isWhole`. Throws the last error if none answers. */
   ask<T>(region: string, request: (client: PatinaClient) => Promise<T>, isWhole?: (answer: T) => boolean): Promise<T>;
 }

@@ -23,6 +23,7 @@ export interface CheckpointParts {
   readonly deltas: DeltaThread;
   readonly drill: (id: string) => Promise<Proof>;
   readonly notes: () => readonly CheckpointNote[];
+  readonly status: { look(): { readonly behindSeconds: number } };
   readonly onFailed: (work: "take" | "drill", error: unknown) => void;
 }
 
@@ -68,6 +69,10 @@ export class Checkpoints implements CheckpointsPort {
 
   notes(): readonly CheckpointNote[] {
     return this.#configured().notes();
+  }
+
+  waitingMs(): number {
+    return Math.ceil(this.#configured().status.look().behindSeconds * 1000);
   }
 
   async beyond(id: string): Promise<Readonly<Record<string, number>>> {

@@ -131,11 +131,8 @@ export class CheckpointService {
       await onTaken(manifest);
       return manifest;
     };
-    const onRequestFailed = (work: "take" | "drill", err: unknown): void => {
-      this.status.onFailed(work);
-      log.error({ err, work }, "a requested checkpoint or test restore failed");
-    };
-    this.checkpoints = new Checkpoints({ objects, cluster, takeBase, deltas, drill, notes, onFailed: onRequestFailed });
+    const parts = { objects, cluster, takeBase, deltas, drill, notes, status: this.status };
+    this.checkpoints = new Checkpoints({ ...parts, onFailed: this.#requestReporter(log) });
     const work = { objects, cluster: store.cluster, self: nodeId, others, notes, onFailed: this.#reporter(log) };
     this.upkeep = this.#openUpkeep({ ...work, takeBase }, options);
     [this.lostWrites, this.#stopComparing] = this.#watchLostWrites({ ...options, objects }, others);
@@ -180,9 +177,16 @@ export class CheckpointService {
     return [watch, everySecondsAlone(COMPARE_EVERY_SECONDS, async () => watch.doWhatIsDue())];
   }
 
+  #requestReporter(log: Logger): (work: "take" | "drill", err: unknown) => void {
+    return (work, err) => {
+      this.status.onFailed(work, err);
+      log.error({ err, work }, "a requested checkpoint or test restore failed");
+    };
+  }
+
   #reporter(log: Logger): (work: keyof typeof FAILED, err: unknown) => void {
     return (work, err) => {
-      this.status.onFailed(work);
+      this.status.onFailed(work, err);
       log.error({ err }, FAILED[work]);
     };
   }
@@ -253,7 +257,7 @@ export class CheckpointService {
       takeDelta: async () => this.#due.takeDelta(),
       longWork: [async () => this.#due.takeBase(), maintain, async () => this.upkeep.doWhatIsDue(this.clock)],
       onFailed: (err) => {
-        this.status.onFailed("take");
+        this.status.onFailed("take", err);
         log.error({ err }, "cannot take a checkpoint");
       },
     });

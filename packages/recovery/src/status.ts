@@ -20,6 +20,9 @@ export interface CheckpointStatusOptions {
 /** As in the alert `PatinaCheckpointBehind`. One failed attempt among many is no fault. */
 const BEHIND_SECONDS_MAX = 60;
 
+/** The next member has had its turn by then. */
+const REFUSED_SECONDS_MAX = 15;
+
 /** Deltas go on meanwhile, and other members try too. */
 const BASE_FAILS_FOR_MS_MAX = 15 * 60_000;
 
@@ -34,6 +37,8 @@ export class CheckpointStatus {
   #failures = { take: 0, drill: 0, prune: 0, check: 0 };
   /** The newest checkpoint when this agent last failed to take one. */
   #failedAfter: string | undefined;
+  /** The code of that failure. Its message names an object, and would differ from agent to agent. */
+  #failure = "";
   /** The first of the failed bases since the newest one, and the reason of the last. */
   #failedBase: { readonly after: string | undefined; readonly atMs: number; readonly reason: string } | undefined;
 
@@ -44,9 +49,11 @@ export class CheckpointStatus {
     this.#onUnread = onUnread;
   }
 
-  onFailed(work: "take" | "drill" | "prune" | "check"): void {
+  onFailed(work: "take" | "drill" | "prune" | "check", error?: unknown): void {
     this.#failures = { ...this.#failures, [work]: this.#failures[work] + 1 };
-    if (work === "take") this.#failedAfter = this.#covered.manifest;
+    if (work !== "take") return;
+    this.#failedAfter = this.#covered.manifest;
+    this.#failure = asAppError(error).code;
   }
 
   /** Returns the outcome of the base. */
@@ -79,6 +86,13 @@ export class CheckpointStatus {
     if (this.#failedAfter !== this.#covered.manifest || this.look().behindSeconds <= BEHIND_SECONDS_MAX)
       return undefined;
     return "changes have been waiting for a checkpoint for more than a minute, and this agent cannot take one: its log has the reason, and `patina checkpoint doctor` tests the store";
+  }
+
+  /** Set from a failed attempt until any member takes a checkpoint, so that an operator need not wait a minute to hear of it. */
+  get refusal(): string | undefined {
+    if (this.#failedAfter !== this.#covered.manifest || this.look().behindSeconds <= REFUSED_SECONDS_MAX)
+      return undefined;
+    return `changes wait for a checkpoint, and this agent's last attempt has failed with ${this.#failure}: its log has the reason`;
   }
 
   onDrilled(proof: Proof): void {

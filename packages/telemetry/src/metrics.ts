@@ -3,6 +3,7 @@
  * set of values, never nodes, tables or SQL.
  */
 import type { Agent, AgentEvent, Effect, Input } from "@patina/replication";
+import { monotonicMs } from "@patina/system";
 import { Counter, Gauge, Registry } from "prom-client";
 import { watchDisk, watchRequests } from "./load-metrics.js";
 import { LoopDelay } from "./loop-delay.js";
@@ -59,6 +60,7 @@ export interface CheckpointStanding {
 }
 
 export class AgentMetrics {
+  readonly #startedMs = monotonicMs();
   readonly registry = new Registry();
   readonly onAnswered = watchRequests(this.registry);
   readonly #inputs = new Tally(
@@ -317,6 +319,9 @@ export class AgentMetrics {
     );
     read("patina_doubtful_rows", "Rows that two workers claim now.", () => store.owners.doubtfulCount());
     read("patina_origins", "Databases whose changes this agent knows.", () => store.held.size);
+    read("patina_uptime_seconds", "Seconds since this agent's start.", () =>
+      Math.floor((monotonicMs() - this.#startedMs) / 1000),
+    );
     read("patina_gap_versions", "Versions known to be missing.", () => store.held.missingCount);
   }
 

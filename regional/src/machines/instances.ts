@@ -83,7 +83,7 @@ export function* scanInstances(store: SqliteStore, app: string, pageRows: number
   yield page;
 }
 
-function instanceOf(columns: readonly string[], row: readonly SqlValue[]): Instance {
+export function instanceOf(columns: readonly string[], row: readonly SqlValue[]): Instance {
   return Object.fromEntries(columns.map((name, i) => [name, valueToJson(row[i] ?? null)]));
 }
 

@@ -9,6 +9,7 @@ import {
   rowPrefix,
   WHOLE_REGION,
 } from "@patina/endpoints";
+import { shellWord } from "@patina/health";
 import { MEMBERS_TABLE_NAME } from "@patina/store";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { LifeCycle } from "./life-cycle.js";
@@ -145,11 +146,6 @@ function watchHidden(daemon: HostAgent, workers: Workers, vouching: Vouching, li
     hidden.forget();
     daemon.lookAtFault("hidden-machines");
   });
-}
-
-/** Quotes a name, so that a command with it can be pasted. */
-function shellWord(name: string): string {
-  return /^[\w.:-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
 }
 
 function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | undefined {

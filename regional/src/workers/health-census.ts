@@ -1,16 +1,21 @@
 /**
- * Counts the region's passing, failing and silent machines, and finds the apps that checks have emptied. Only the agent in charge counts,
- * and only in short slices, so that no change waits for it.
+ * Counts the region's passing, failing and silent machines, and finds the apps that have no passing one. The agent in charge counts all the
+ * time, and another one while it is asked. Both count in short slices, so that no change waits for them.
  */
+import { setTimeout as delay } from "node:timers/promises";
+import { appNameProblem } from "@patina/base";
+import { type Answer, type API, HURT_APPS_MAX } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import {
   type AppHealth,
+  type Cause,
   type EndpointRules,
   healthOf,
   HEALTHS,
   isAllFailing,
   listMachines,
   NO_MACHINES,
+  troubleOf,
 } from "@patina/endpoints";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { everySecondsAlone, inSlices, monotonicMs } from "@patina/system";
@@ -21,6 +26,16 @@ import type { Vouching } from "../machines/vouching.js";
 import { named } from "./findings.js";
 
 const IN_EACH_SECOND = { workMs: 20, sliceMs: 1, pauseMs: 20 };
+/** Somebody waits for the result. */
+const WHILE_ASKED = { workMs: 250, sliceMs: 1, pauseMs: 2 };
+const HURRY_FOR_MS = 10_000;
+/** An agent that is not in charge keeps its count so long after a question. */
+const KEEP_FOR_MS = 600_000;
+/** A question waits so long for the count to catch up. */
+const ANSWER_WITHIN_MS = 400;
+const LOOK_EVERY_MS = 10;
+/** A busy region always has a few changed apps that wait. */
+const LAGGING_APPS_MAX = 100;
 /** One step of the count. */
 const PAGE_ROWS = 100;
 /** With more changed apps or workers waiting, all apps are counted again instead. */
@@ -33,14 +48,27 @@ export interface CensusInputs {
   readonly vouching: Vouching;
   readonly rules: EndpointRules;
   readonly isInCharge: () => boolean;
+  /** The workers that are down or have an order. Their apps are counted first. */
+  readonly unwell: () => readonly string[];
   /** Every app that a row names. */
   readonly apps: () => Promise<readonly string[]>;
 }
 
+type HurtApps = Answer<typeof API.listHurtApps>;
+
+export interface HealthWatch {
+  /** Counts what has changed, and begins a count if this agent has none. */
+  readonly countHurt: () => Promise<HurtApps>;
+  /** Undefined unless this agent is in charge. */
+  readonly knownHurt: () => HurtApps | undefined;
+}
+
 /** Ends when the agent stops. */
-export function watchHealth(inputs: CensusInputs): void {
+export function watchHealth(inputs: CensusInputs): HealthWatch {
   const { daemon, vouching, isInCharge } = inputs;
   let census: Census | undefined;
+  let counting: Promise<void> | undefined;
+  let askedMs = -Infinity;
   vouching.onChanged((workers) => census?.noteWorkers(workers));
   daemon.onEvent((event) => {
     if (event.kind !== "changed" || census === undefined) return;
@@ -50,26 +78,44 @@ export function watchHealth(inputs: CensusInputs): void {
       census.noteApp(appBefore);
     }
   });
-  const stop = everySecondsAlone(1, async () => {
+  const countOnce = async (): Promise<void> => {
+    const unaskedMs = monotonicMs() - askedMs;
     try {
-      census = isInCharge() ? (census ?? new Census(inputs)) : undefined;
+      census = isInCharge() || unaskedMs < KEEP_FOR_MS ? (census ?? new Census(inputs)) : undefined;
       census?.plan();
-      await inSlices(() => census?.step() === true, IN_EACH_SECOND);
+      await inSlices(() => census?.step() === true, unaskedMs < HURRY_FOR_MS ? WHILE_ASKED : IN_EACH_SECOND);
     } catch (err) {
       daemon.log.debug({ err }, "cannot count the machines, and begins again");
       census = undefined;
     }
-  });
+  };
+  const count = async (): Promise<void> => (counting ??= countOnce().finally(() => (counting = undefined)));
+  const stop = everySecondsAlone(1, count);
   daemon.onStop(() => {
     stop();
     census = undefined;
   });
+  const ofRegion = (): Census | undefined => (census !== undefined && isInCharge() ? census : undefined);
+  reportChecks(daemon, ofRegion);
+  const countHurt = async (): Promise<HurtApps> => {
+    const beganMs = (askedMs = monotonicMs());
+    do {
+      void count();
+      await delay(LOOK_EVERY_MS);
+    } while (census?.isWithin(0) !== true && monotonicMs() - beganMs < ANSWER_WITHIN_MS);
+    return census?.hurt ?? { byCause: {}, isWhole: false };
+  };
+  return { countHurt, knownHurt: () => ofRegion()?.hurt };
+}
+
+/** Sums over a region's agents must count each machine once, so only the agent in charge reports. */
+function reportChecks(daemon: Daemon, census: () => Census | undefined): void {
   watchMachines(daemon.metrics.registry, {
-    machines: () => census?.totals,
-    failingApps: () => census?.failingApps().length ?? 0,
+    machines: () => census()?.totals,
+    failingApps: () => census()?.failingApps().length ?? 0,
   });
   daemon.watchFault("failing-apps", () => {
-    const apps = census?.failingApps() ?? [];
+    const apps = census()?.failingApps() ?? [];
     return apps.length === 0
       ? undefined
       : `no machine of these apps passes its checks in this region: ${named(apps, ", ")}. \`patina apps explain APP\` shows why`;
@@ -81,6 +127,8 @@ class Census {
   /** Only apps with a counted machine. */
   readonly #byApp = new Map<string, AppHealth>();
   readonly #failingSinceMs = new Map<string, number>();
+  /** The apps that are meant to serve, and have no passing machine. */
+  readonly #hurt = new Map<string, Cause>();
   readonly #totals = { ...NO_MACHINES };
   readonly #changed = new Set<string>();
   readonly #workers = new Set<string>();
@@ -93,6 +141,23 @@ class Census {
 
   constructor(inputs: CensusInputs) {
     this.#inputs = inputs;
+    this.noteWorkers(inputs.unwell());
+  }
+
+  /** Whether all apps are counted, except for so many that have just changed. */
+  isWithin(apps: number): boolean {
+    const isInRound = this.#isRoundDue || this.#isListing || this.#round.length > 0;
+    return !isInRound && this.#workers.size === 0 && this.#changed.size <= apps;
+  }
+
+  get hurt(): HurtApps {
+    const byCause: Partial<Record<Cause, string[]>> = {};
+    let room = HURT_APPS_MAX;
+    for (const [app, cause] of this.#hurt) {
+      if (room-- === 0) break;
+      (byCause[cause] ??= []).push(app);
+    }
+    return { byCause, isWhole: room >= 0 && this.isWithin(LAGGING_APPS_MAX) };
   }
 
   /** Undefined until every app has been counted. */
@@ -133,7 +198,7 @@ class Census {
   async #beginRound(): Promise<void> {
     [this.#isRoundDue, this.#isListing] = [false, true];
     try {
-      this.#round = [...new Set([...(await this.#inputs.apps()), ...this.#byApp.keys()])];
+      this.#round = [...new Set([...(await this.#inputs.apps()), ...this.#byApp.keys(), ...this.#hurt.keys()])];
       this.#hasCountedAll ||= this.#round.length === 0;
     } catch (err) {
       this.#inputs.daemon.log.debug({ err }, "cannot list the apps to count yet");
@@ -163,13 +228,20 @@ class Census {
   *#count(app: string): Generator<boolean, void> {
     const { daemon, vouching, rules } = this.#inputs;
     let health = NO_MACHINES;
+    let trouble: ReturnType<typeof troubleOf>;
     for (const instances of scanInstances(daemon.store, app, PAGE_ROWS)) {
       // Notes of moves concern the whole app. Each region counts the rows that it has.
       const { hosts, out } = vouching.about(instances, workerColumns(daemon.store));
-      health = healthOf(listMachines([{ region: "", instances, hosts, ...(out && { out }) }], rules), health);
+      const region = { region: "", instances, hosts, ...(out && { out }) };
+      health = healthOf(listMachines([region], rules), health);
+      if (health.passing > 0) trouble = "passing";
+      for (const row of instances) if (trouble !== "passing") trouble = troubleOf(region, row, rules) ?? trouble;
       yield true;
     }
     this.#record(app, health);
+    // No caller can ask for an app with an impossible name, and `unpublishable-apps` reports it.
+    if (trouble === undefined || trouble === "passing" || appNameProblem(app) !== undefined) this.#hurt.delete(app);
+    else this.#hurt.set(app, trouble);
   }
 
   #record(app: string, health: AppHealth): void {

@@ -1,5 +1,6 @@
-/** Counts a worker's machines, in every table of machines that has a column for it. */
+/** Counts and lists a worker's machines, in every table of machines that has a column for it. */
 import { quoteName, type SqliteStore } from "@patina/store";
+import { type Instance, instanceOf, STATE } from "../machines/instances.js";
 import { workerColumn } from "../machines/machines.js";
 
 interface WorkerTable {
@@ -24,6 +25,26 @@ export function machineCounts(store: SqliteStore): Map<string, number> {
       counts.set(String(worker), (counts.get(String(worker)) ?? 0) + Number(count));
   }
   return counts;
+}
+
+/** Up to `limit` of a worker's machines, in each table the started ones first. */
+export function machinesOn(
+  store: SqliteStore,
+  worker: string,
+  limit: number,
+): { readonly found: readonly { readonly app: string; readonly row: Instance }[]; readonly leftOut: number } {
+  const found: { app: string; row: Instance }[] = [];
+  let total = 0;
+  for (const { table, column } of tablesIn(store)) {
+    const [columns, from] = [store.columns(table), `FROM ${quoteName(table)} WHERE ${quoteName(column)} = ?`];
+    const order = columns.includes(STATE) ? `ORDER BY ${STATE} IS NOT 'started'` : "";
+    total += Number(store.read(`SELECT count(*) ${from}`, [worker])[0]?.[0]);
+    for (const values of store.read(`SELECT * ${from} ${order} LIMIT ? + 0`, [worker, BigInt(limit - found.length)])) {
+      const row = instanceOf(columns, values);
+      found.push({ app: String(row[store.apps.column(table) ?? "app"]), row });
+    }
+  }
+  return { found, leftOut: total - found.length };
 }
 
 /** Those of the workers that have a machine. With `prefix`, only machines whose ids begin with it and with none of `except` count. */

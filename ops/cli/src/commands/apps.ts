@@ -25,6 +25,7 @@ import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { counted, note, print, printJson, printText, renderTable } from "../output.js";
+import { addAppList } from "./apps-list.js";
 import { addExplain } from "./explain.js";
 import { addHistory, resolvePast } from "./history.js";
 import { TIME_HELP } from "./typed-times.js";
@@ -37,10 +38,7 @@ const COUNTED_WITHIN_MS = 3000;
 
 export function addApps(program: Command): void {
   const apps = program.command("apps").description("show apps and where they run");
-  withCommon(apps.command("list").description("list every app with its regions"))
-    .option("--limit <count>", "apps to show", "50")
-    .option("--after <app>", "list the apps after this one", "")
-    .action(listApps);
+  addAppList(apps);
   withCommon(apps.command("resolve").description("resolve where an app runs").argument("<app>"))
     .option("--near <place>", "sort by distance from a region, or from latitude,longitude")
     .option("--regions <list>", "ask only these regions, separated by commas")
@@ -103,21 +101,6 @@ async function withdrawApps(options: CommonOptions & DestructiveFlags & { region
     { region: options.region, confirmed: apps },
     () => `${apps} apps are gone from ${options.region}\n`,
   );
-}
-
-async function listApps(options: CommonOptions & { limit: string; after: string }): Promise<void> {
-  const router = await findRouter(await fleetOf(options));
-  const document = await router.call(API.listIndexedApps, { query: { limit: options.limit, after: options.after } });
-  print(options.output, document, () =>
-    renderTable(
-      ["app", "regions"],
-      document.apps.map(({ app, regions }) => [
-        app,
-        regions.map(({ region, class: cls }) => (cls === "serving" ? region : `${region} (${cls})`)).join(" "),
-      ]),
-    ),
-  );
-  if (document.next !== null) note(pc.dim(`${document.total} apps in total; continue with --after ${document.next}`));
 }
 
 interface ResolveFlags extends CommonOptions {

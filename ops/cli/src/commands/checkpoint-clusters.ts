@@ -1,7 +1,7 @@
 /** Options and helpers of all checkpoint commands: the clusters to work on, and the checkpoints that their members remember. */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
-import { API } from "@patina/contract";
+import { type Answer, API } from "@patina/contract";
 import { agentsOf, findRegionAgent, findRouter, type Fleet } from "@patina/operator";
 import type { Command } from "commander";
 import { type CommonOptions, withCommon } from "./options.js";
@@ -49,9 +49,17 @@ export function expectedInStore(notes: readonly CheckpointNote[]): string[] {
 
 /** Undefined if no member answers. */
 export async function notesOf(fleet: Fleet, cluster: string): Promise<readonly CheckpointNote[] | undefined> {
+  return (await standingOf(fleet, cluster))?.notes;
+}
+
+/** The same, with the time for which changes have waited. */
+export async function standingOf(
+  fleet: Fleet,
+  cluster: string,
+): Promise<Answer<typeof API.listCheckpointNotes> | undefined> {
   try {
     const client = await findClusterAgent(fleet, cluster);
-    return (await client.call(API.listCheckpointNotes)).notes;
+    return await client.call(API.listCheckpointNotes);
   } catch (thrown) {
     if (thrown instanceof AppError && thrown.code === "region-unreachable") return undefined;
     throw thrown;

@@ -1,8 +1,10 @@
 /** `patina checkpoint verify --drill` and `info`: test restores, the age of checkpoints, and how long a restore takes. */
 import { listCheckpoints, type Manifest, type Proof, readProofs, verifyCheckpoint } from "@patina/checkpoint";
 import { API } from "@patina/contract";
+import { backlogText } from "@patina/health";
 import type { Fleet } from "@patina/operator";
 import { openFleetStore } from "@patina/recovery";
+import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable, seconds } from "../output.js";
@@ -11,7 +13,7 @@ import {
   type ClusterFlags,
   clustersOf,
   expectedInStore,
-  notesOf,
+  standingOf,
   withClusterOptions,
 } from "./checkpoint-clusters.js";
 import { fleetOf } from "./options.js";
@@ -24,6 +26,8 @@ const DRILL_TIMEOUT_MS = 3_600_000;
 interface Info {
   readonly cluster: string;
   readonly checkpoints: number;
+  /** For how long changes have waited for a checkpoint, so what the cluster's loss would cost now. Null if no member says. */
+  readonly waitingSeconds: number | null;
   readonly newest: string | null;
   readonly ageSeconds: number | null;
   readonly verified: string | null;
@@ -70,9 +74,22 @@ export async function info(options: ClusterFlags): Promise<void> {
   for (const cluster of clustersOf(fleet, options)) infos.push(await infoOf(fleet, cluster));
   print(options.output, infos, () =>
     renderTable(
-      ["cluster", "checkpoints", "newest", "age", "verified base", "age", "restores in", "bytes", "stored", "lost"],
+      [
+        "cluster",
+        "backup",
+        "checkpoints",
+        "newest",
+        "age",
+        "verified base",
+        "age",
+        "restores in",
+        "bytes",
+        "stored",
+        "damaged",
+      ],
       infos.map((it) => [
         it.cluster,
+        it.waitingSeconds === null ? "unknown" : backlogText(it.waitingSeconds * 1000),
         it.checkpoints,
         it.newest,
         age(it.ageSeconds),
@@ -81,7 +98,7 @@ export async function info(options: ClusterFlags): Promise<void> {
         age(it.restoreSeconds),
         it.bytes,
         it.storedBytes,
-        it.lost === null ? "no member answers" : it.lost.length === 0 ? "nothing" : pc.red(it.lost.join(", ")),
+        it.lost === null ? "no member answers" : it.lost.length === 0 ? "none" : pc.red(it.lost.join(", ")),
       ]),
     ),
   );
@@ -89,8 +106,9 @@ export async function info(options: ClusterFlags): Promise<void> {
 
 async function infoOf(fleet: Fleet, cluster: string): Promise<Info> {
   const objects = await openFleetStore(fleet, cluster);
-  const noted = await notesOf(fleet, cluster);
-  const nowMs = await objects.now();
+  const { notes: noted, waitingMs } = (await standingOf(fleet, cluster)) ?? {};
+  // A directory tells its time by a write, and this command matters most while the store refuses writes.
+  const nowMs = await objects.now().catch(() => systemNow().wallMs);
   const listed = await listCheckpoints(objects, cluster);
   const newest = listed.at(-1);
   const proofs = await readProofs(objects, cluster);
@@ -106,6 +124,7 @@ async function infoOf(fleet: Fleet, cluster: string): Promise<Info> {
   return {
     cluster,
     checkpoints: listed.length,
+    waitingSeconds: waitingMs === undefined ? null : waitingMs / 1000,
     newest: newest?.id ?? null,
     ageSeconds: newest === undefined ? null : (nowMs - newest.takenAtMs) / 1000,
     verified: verified?.id ?? null,

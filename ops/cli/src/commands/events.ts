@@ -2,6 +2,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { asAppError, ERRORS, messageOf } from "@patina/base";
 import { type Answer, API, EVENTS_PAGE } from "@patina/contract";
+import { pendingText } from "@patina/health";
 import {
   agentsOfCluster,
   findAgent,
@@ -71,12 +72,9 @@ async function eventsOf(fleet: Fleet, cluster: string, { since, action, limit }:
   const agents = agentsOfCluster(fleet, cluster);
   const client = await findAgent(agents, cluster);
   const ask = async (agent: PatinaClient) => agent.callIfThere(API.listEvents, { query: { since, action, limit } });
-  const [answer, pending] = await Promise.all([
-    askAnyUpgraded(client, agents, ask),
-    pendingRestoreAt(client.url, cluster),
-  ]);
+  const [answer, pending] = await Promise.all([askAnyUpgraded(client, agents, ask), pendingRestoreAt(client.url)]);
   if (answer === undefined) note(`left out ${cluster}: ${client.url} runs an earlier release`);
-  if (pending !== undefined) note(`${pc.yellow("pending")} ${pending}`);
+  if (pending !== undefined) note(`${pc.yellow("pending")} ${pendingText(cluster, pending)}`);
   return (answer?.events ?? []).map((event) => ({ cluster, ...event }));
 }
 

@@ -1,10 +1,11 @@
-/** What `patina status` asks each single agent, and what it says about one. */
+/** What `patina status` asks each single agent. */
 import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
+import { type AgentFacts, reportedIn } from "@patina/health";
 import type { FleetAgent } from "@patina/operator";
 import type { Namesakes } from "./namesakes.js";
-import { EXPIRED, isExpired } from "./status-endings.js";
+import { isExpired } from "./status-endings.js";
 
 const TIMEOUT_MS = 3000;
 
@@ -41,32 +42,18 @@ export async function readinessOf(of: FleetAgent): Promise<AgentState> {
   );
 }
 
-/** The problems of agents that are down, are not ready, or refuse the caller. A refusal by all is the caller's fault, unless a clock causes it. */
-export function agentProblems(cluster: string, states: readonly AgentState[], namesakes: Namesakes): string[] {
-  const isAccepted = states.some(({ readiness, refusal }) => readiness !== undefined && refusal === undefined);
-  return states.flatMap((state) => {
-    const { agent, of, readiness, refusal } = state;
-    // Hosts that have had one address in turn cannot be told apart by it.
-    const [node, ...more] = namesakes.nodesAt(of.api);
-    const only = more.length === 0 ? node : undefined;
-    const who = `${cluster} ${namesakes.label(agent, only)}`;
-    if (state.hasExpired === true) return [`${who} ${EXPIRED}`];
-    if (state.isUntrusted === true)
-      return [`${who} has a certificate of an unknown authority: check PATINA_IDENTITY or PATINA_CA`];
-    if (readiness === undefined) {
-      const way = of.through === undefined ? "" : ` at ${of.through}: it is down, or the way to it is`;
-      const successor = only && namesakes.successorOf(only);
-      const advice =
-        successor &&
-        `. Its name is also that of ${successor}, which runs. If the silent host is gone: ${namesakes.removal(only, cluster)}`;
-      return [`${who} does not answer${way}${advice ?? ""}`];
-    }
-    const isRefusing = refusal !== undefined && (isAccepted || refusal.includes("is a clock wrong?"));
-    return [
-      ...(readiness.ready ? [] : [`${who} is not ready: ${readiness.reasons?.join("; ") ?? "no reason given"}`]),
-      ...(isRefusing
-        ? [`${who} refuses this command's credential (${refusal}). Compare its clock and its authorities with yours`]
-        : []),
-    ];
-  });
+export function agentFacts(cluster: string, state: AgentState, namesakes: Namesakes): AgentFacts {
+  const { agent, of, readiness, refusal } = state;
+  // Hosts that have had one address in turn cannot be told apart by it.
+  const [node, ...more] = namesakes.nodesAt(of.api);
+  const only = more.length === 0 ? node : undefined;
+  const name = namesakes.label(agent, only);
+  if (state.hasExpired === true) return { name, state: "expired" };
+  if (state.isUntrusted === true) return { name, state: "untrusted" };
+  if (readiness !== undefined) {
+    const { ready, reasons } = readiness;
+    return { name, state: ready ? "running" : "unready", reasons, reported: reportedIn(readiness), refusal };
+  }
+  const successor = only && namesakes.successorOf(only);
+  return { name, state: "silent", through: of.through, successor, removal: node && namesakes.removal(node, cluster) };
 }

@@ -2,8 +2,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
-import { type entranceOf, GLOBAL_CLUSTER } from "@patina/operator";
-import { seconds } from "../output.js";
+import { type AgentFacts, type ClusterFacts, factsOfRegion, factsOfReport } from "@patina/health";
+import { entranceOf, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
+import type { AgentState } from "./status-agents.js";
+import { lookAtCluster, type Seen } from "./status-cluster.js";
 
 type Entrance = NonNullable<ReturnType<typeof entranceOf>>;
 type Report = Answer<typeof API.getClusterReport>;
@@ -12,67 +14,109 @@ const TIMEOUT_MS = 3000;
 /** An agent begins to ask its members for their readiness when it is first asked itself. */
 const MEMBERS_ANSWER_WITHIN_MS = 1000;
 
-export interface Hearsay {
+interface Hearsay {
+  readonly facts: ClusterFacts;
   /** Undefined if the entrance cannot tell. */
   readonly ready?: number;
   readonly agents?: number;
   readonly apps?: number;
-  readonly checkpointAgeMs?: number | null;
-  readonly problems: readonly string[];
-  readonly warnings: readonly string[];
+}
+
+/** From outside the fleet's network, silence says nothing about an agent. What its peers or the routers see of it does. */
+export async function lookThrough(
+  fleet: Fleet,
+  cluster: string,
+  states: readonly AgentState[],
+  hearsay: Promise<ReadonlyMap<string, Hearsay>>,
+): Promise<Seen> {
+  const reached = states.filter(({ of, readiness }) => readiness !== undefined || of.through !== undefined);
+  const unreached = states.length - reached.length;
+  if (unreached === 0) return lookAtCluster(fleet, cluster, states);
+  const heard = (await hearsay).get(cluster);
+  const down = heard?.facts.failure === undefined ? (heard?.ready === heard?.agents ? undefined : "some") : "all";
+  const own = await lookAtCluster(fleet, cluster, reached, down);
+  const backup = own.facts.backup ?? heard?.facts.backup;
+  const ageMs = own.figures.checkpoint_age_ms ?? backup?.ageMs;
+  const figures = {
+    ...own.figures,
+    agents: heard?.agents ?? states.length,
+    ready: heard?.ready ?? own.figures.ready,
+    apps: own.figures.apps ?? heard?.apps ?? null,
+    checkpoint_age_ms: ageMs ?? null,
+    checkpoint_waiting_ms: backup?.waitingMs ?? null,
+    ...(ageMs === undefined && reached.length === 0 && { checkpoint_unknown: true as const }),
+    unreached,
+    ...(heard?.ready === undefined && { ready_unknown: true as const }),
+  };
+  const waiting = own.facts.waiting ?? heard?.facts.waiting;
+  const facts = {
+    ...heard?.facts,
+    ...own.facts,
+    agents: withoutEchoes(own.facts.agents, heard?.facts.agents ?? []),
+    isAllAsked: false,
+    backup,
+    waiting,
+    storeFailure: waiting === undefined ? own.facts.storeFailure : undefined,
+    unreached: { agents: unreached, seenBy: heard && entranceOf(fleet)?.name },
+  };
+  return { figures, facts, up: own.up };
+}
+
+/** The entrance's report also has what it says about itself, perhaps under another name. */
+function withoutEchoes(asked: readonly AgentFacts[], heard: readonly AgentFacts[]): AgentFacts[] {
+  const said = new Set(
+    heard.flatMap(({ reported = [], reasons = [] }) => [...reported.map(({ text }) => text), ...reasons]),
+  );
+  const rest = asked.map((it): AgentFacts => {
+    const isEcho = it.state === "unready" && it.reasons?.some((reason) => said.has(reason)) === true;
+    return {
+      ...it,
+      state: isEcho ? "running" : it.state,
+      reported: it.reported?.filter(({ text }) => !said.has(text)) ?? [],
+    };
+  });
+  return [...rest, ...heard];
 }
 
 /** By cluster. A cluster of which the entrance knows nothing is missing. */
 export async function hearsayAt(entrance: Entrance): Promise<Map<string, Hearsay>> {
   const client = new PatinaClient(entrance.api, { timeoutMs: TIMEOUT_MS });
-  const ask = async (): Promise<Map<string, Hearsay>> =>
-    entrance.cluster === GLOBAL_CLUSTER
-      ? ofFleet(client).catch(async () => ofHeartbeats(client))
-      : new Map([[entrance.cluster, ofReport(entrance.cluster, await client.call(API.getClusterReport))]]);
+  const ask = async (): Promise<Hearsay[]> => {
+    if (entrance.cluster === GLOBAL_CLUSTER) return ofFleet(client).catch(async () => ofHeartbeats(client));
+    const report = await client.call(API.getClusterReport);
+    return [{ facts: factsOfReport(entrance.cluster, report), ...countsOf(report) }];
+  };
   // An agent that does not answer, or refuses the caller, is named by `status` itself.
-  const answer = async (): Promise<Map<string, Hearsay>> => ask().catch(() => new Map());
+  const answer = async (): Promise<Hearsay[]> => ask().catch(() => []);
   await answer();
   await delay(MEMBERS_ANSWER_WITHIN_MS);
-  return answer();
+  return new Map((await answer()).map((it) => [it.facts.cluster, it]));
 }
 
-async function ofFleet(router: PatinaClient): Promise<Map<string, Hearsay>> {
+async function ofFleet(router: PatinaClient): Promise<Hearsay[]> {
   const { regions, routers } = await router.call(API.getFleetOverview);
-  const heard = regions.map(({ region, apps, report, failure }): [string, Hearsay] => {
-    if (failure !== null)
-      return [region, { ready: 0, problems: [`${region} does not answer the routers: ${failure}`], warnings: [] }];
-    return [region, { apps, ...(report === null ? { problems: [], warnings: [] } : ofReport(region, report)) }];
+  const heard = regions.map((it): Hearsay => {
+    if (it.failure !== null) return { facts: factsOfRegion(it), ready: 0 };
+    return { facts: factsOfRegion(it), apps: it.apps, ...(it.report && countsOf(it.report)) };
   });
-  return new Map([...heard, [GLOBAL_CLUSTER, ofReport(GLOBAL_CLUSTER, routers)]]);
+  return [...heard, { facts: factsOfReport(GLOBAL_CLUSTER, routers), ...countsOf(routers) }];
 }
 
-/** For a router without the web page. */
-async function ofHeartbeats(router: PatinaClient): Promise<Map<string, Hearsay>> {
+/** For a router of 0.3.0 without the web page. */
+async function ofHeartbeats(router: PatinaClient): Promise<Hearsay[]> {
   const { regions } = await router.call(API.listRegions);
   const { members } = await router.call(API.listMembers);
   const { down } = await router.call(API.getFleet);
-  const problems = members.flatMap(({ nodeId, meta }) => (down.includes(nodeId) ? `global ${meta.api} is down` : []));
-  const heard = regions.map(({ region, apps, grade, ageMs }): [string, Hearsay] => {
-    const silent = `the routers have not heard from ${region} for ${seconds(ageMs)}`;
-    return [region, { apps, problems: grade === "fresh" ? [] : [silent], warnings: [] }];
-  });
-  return new Map([...heard, [GLOBAL_CLUSTER, { problems, warnings: [] }]]);
+  const agents = members.flatMap(({ nodeId, meta }) =>
+    down.includes(nodeId) ? ({ name: meta.api, state: "silent" } as const) : [],
+  );
+  const heard = regions.map(({ region, apps, grade, ageMs }) => ({
+    facts: factsOfRegion({ region, grade, heardAgeMs: ageMs, failure: null, report: null }),
+    apps,
+  }));
+  return [...heard, { facts: { cluster: GLOBAL_CLUSTER, agents } }];
 }
 
-function ofReport(cluster: string, { by, workers, notices, checkpoints }: Report): Hearsay {
-  const agents = Object.values(workers).reduce((sum, some) => sum + some, 0);
-  const words = { dead: "down", stopped: "stopped", behind: "not ready", differs: "with other rows" } as const;
-  const unwell = Object.entries(words).flatMap(([state, word]) => {
-    const some = workers[state as keyof typeof words] ?? 0;
-    return some === 0 ? [] : `${cluster} has ${some} of ${agents} agents ${word}, as ${by} sees them`;
-  });
-  const said = (isProblem: boolean): string[] =>
-    notices.flatMap((it) => ((it.isProblem ?? false) === isProblem ? `${cluster} ${it.worker}: ${it.text}` : []));
-  return {
-    agents,
-    ready: workers.alive ?? 0,
-    checkpointAgeMs: checkpoints?.ageMs ?? null,
-    problems: [...unwell, ...said(true)],
-    warnings: said(false),
-  };
+function countsOf({ workers }: Report): Pick<Hearsay, "agents" | "ready"> {
+  return { agents: Object.values(workers).reduce((sum, some) => sum + some, 0), ready: workers.alive ?? 0 };
 }

@@ -31,7 +31,9 @@ async function ui(options: CommonOptions & { readonly port: string }): Promise<v
     throw new AppError("bad-request", `--port ${options.port}: not a number from 0 to 65535`);
   const fleet = await fleetOf(options);
   let router = await findRouter(fleet);
-  await router.call(API.getFleetOverview); // Reports a missing right here, and not in the browser.
+  // A missing right, or a router without the page, is reported here, and not in the browser.
+  await router.call(API.getFleetOverview);
+  await router.text("/ui/");
   // Other users of this host, and pages of other sites, reach the port too. They lack the key.
   const key = Buffer.from(newKey()).toString("base64url");
   const app = new Hono().onError((thrown) => problemResponse(thrown));

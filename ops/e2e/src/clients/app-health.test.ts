@@ -1,6 +1,7 @@
 /** What operators and Consul's clients see of registered machines: which of them fail, and their weights. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { API } from "@patina/contract";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, type Host, outputOf, PATINA, startProgram, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -42,6 +43,33 @@ async function expectCounts(passing: number, failing: number, silent: number): P
     .toEqual([passing, failing, silent]);
 }
 
+test("the list of apps has the hurt ones first, and its pages have each app once", async () => {
+  const rows = [
+    "a 10.0.0.1:80 started",
+    "b http://b started",
+    "c 10.0.0.1:80 stopped",
+    "d http://d started",
+    "e http://e started",
+    "f 10.0.0.1:80 started",
+  ];
+  const insert = "INSERT INTO machines (id, app, address, state) VALUES (?1, ?1, ?2, ?3)";
+  await worker.client.transact(rows.map((row) => [insert, row.split(" ")]));
+  const pagesOf = async (query: object, after = ""): Promise<string> => {
+    const { apps, next } = await fleet
+      .client("global-1")
+      .call(API.listAppHealth, { query: { ...query, limit: 2, after } });
+    return apps.map(({ app }) => app).join("") + (next === null ? "" : ` ${await pagesOf(query, next)}`);
+  };
+  await expect.poll(async () => pagesOf({}), SOON).toBe("bd ea cf");
+  const others = [{ order: "name" }, { health: "down" }, { health: "hurt", order: "name" }, { contains: "E" }];
+  expect(await Promise.all(others.map(async (query) => pagesOf(query)))).toEqual(["ab cd ef", "bd e", "bd e", "e"]);
+  expect(await fleet.patina("status")).toMatchObject({
+    status: 0,
+    stdout: expect.stringMatching(/^warning {2}3 apps are down: b, d, e \(in iad, the address is invalid\)/) as unknown,
+  });
+  await worker.client.transact(["DELETE FROM machines"]);
+}, 120_000);
+
 test("any number of failing machines is counted, and an app whose checks all fail is reported", async () => {
   const services = Array.from({ length: MACHINES }, (_, n) => {
     return { id: `web-${n}`, name: "web", port: 1000 + n, check: { ttl: "1h" } };
@@ -52,6 +80,7 @@ test("any number of failing machines is counted, and an app whose checks all fai
   await expect.poll(async () => worker.metric("patina_failing_apps"), SOON).toBe(1);
   const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
   await expect.poll(status, SOON).toContain("no machine of these apps passes its checks in this region: web");
+  expect(await status()).toContain("1 app is down: web (in iad, checks fail)");
   await expect
     .poll(async () => fleet.patina("apps", "resolve", "web"), SOON)
     .toMatchObject({

@@ -64,6 +64,7 @@ function enlarged(real: FleetOverview): { fleet: FleetOverview; region: RegionOv
     };
     const report = model.report && {
       ...model.report,
+      unwell: [],
       workers: at === 0 ? { alive: 4988, dead: 6, behind: 6 } : { alive: 50 },
     };
     return {
@@ -148,7 +149,7 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
     await page.evaluate("window.isSamePage = true");
     await page.keyboard.type("gf");
     for (const host of fleet.hosts("syd")) host.freeze();
-    await expectTitle(/syd does not answer/);
+    await expectText(/apps are served only by other regions[^]*syd does not answer/);
     await inspect("frozen");
     for (const name of ["syd-1", "syd-2"]) await fleet.host(name).kill();
     await page.click("text=Open syd");
@@ -172,7 +173,7 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
     onTestFinished(async () => page.unrouteAll({ behavior: "wait" }));
     await expectTitle(/iad-40 does not answer/);
     await inspect("large-fleet");
-    await page.click("text=6 workers in fra-0 are down");
+    await page.click("text=Open fra-0");
     await expect.poll(async () => page.locator(".tiles i").count(), SOON).toBe(5000);
     await inspect("large-region");
     await page.keyboard.type("gf");

@@ -1,18 +1,16 @@
 /** The command on a host outside the fleet's network, which reaches one agent through a tunnel. */
-import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
 import { API } from "@patina/contract";
 import { MEMBERS_TABLE_NAME, rowsTable } from "@patina/store";
 import { type CommandResult, type Fleet, type Host, outputOf, PATINA, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { tunnelTo } from "../testing/tunnels.js";
 
 const LONG = { timeout: 180_000 };
 
 let fleet: Fleet;
 let laptop: Host;
-const closers: (() => void)[] = [];
-const tunnels = new Map<string, string>();
+const tunnels = new Map<string, Awaited<ReturnType<typeof tunnelTo>>>();
 
 beforeAll(async () => {
   fleet = await startQuietFleet({ global: 1, iad: 2, fra: 1 });
@@ -23,29 +21,14 @@ beforeAll(async () => {
   await fleet.cutOff([laptop]);
 }, 180_000);
 afterAll(async () => {
-  for (const close of closers) close();
+  for (const { close } of tunnels.values()) close();
   await fleet.stop();
 });
-
-/** Like `ssh -L`: its address is in no certificate, and is not the one at which the agent gets the connection. */
-async function tunnelTo({ ip, api }: Host): Promise<string> {
-  const server = createServer((near) => {
-    const far = connect(Number(new URL(api).port), ip);
-    for (const [one, other] of [
-      [near, far],
-      [far, near],
-    ] as const)
-      one.on("error", () => other.destroy()).pipe(other);
-  }).listen(0, "127.0.0.1");
-  await once(server, "listening");
-  closers.push(() => server.close());
-  return `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
 
 async function through(name: string, ...args: readonly string[]): Promise<CommandResult> {
   const { PATINA_IDENTITY, XDG_CONFIG_HOME } = fleet.env;
   return laptop.run([process.execPath, PATINA, ...args], {
-    PATINA_ADDR: tunnels.get(name),
+    PATINA_ADDR: tunnels.get(name)?.url,
     PATINA_IDENTITY,
     XDG_CONFIG_HOME,
   });
@@ -118,12 +101,12 @@ test(
     await fleet.host("iad-1").stop();
     await expect
       .poll(async () => through("global-1", "status"), { timeout: 90_000 })
-      .toMatchObject({ status: 7, stdout: expect.stringContaining("iad has 1 of 2 agents stopped") });
+      .toMatchObject({ status: 7, stdout: expect.stringContaining("iad iad-1 is stopped") });
   },
 );
 
 test("a tunnel gives no credential to a server that the fleet's authorities have not certified", LONG, async () => {
-  const args = [process.execPath, PATINA, "members", "--addr", tunnels.get("iad-2") ?? ""] as const;
+  const args = [process.execPath, PATINA, "members", "--addr", tunnels.get("iad-2")?.url ?? ""] as const;
   const other = { PATINA_CA: `${fleet.authority("fra")}/ca.crt`, PATINA_TOKEN: "secret", XDG_CONFIG_HOME: laptop.dir };
   expect(await laptop.run(args, other)).toMatchObject({ status: 4, stderr: expect.stringContaining("authority") });
 });

@@ -1,8 +1,8 @@
 /** One run of a simulated host's agent: the production agent, store and life cycle, joined as the daemon joins them. */
 import { readFileSync } from "node:fs";
 import { AppError, type Now, type Rng, type Write, type WriteOutcome } from "@patina/base";
-import { FINDINGS } from "@patina/daemon";
 import { defaultEndpointRules, listMachines } from "@patina/endpoints";
+import { type FindingName, severityOf } from "@patina/health";
 import type { Member } from "@patina/membership";
 import { type HostAgent, SCHEMA_FILES, type Witness, WorkerParts } from "@patina/regional/hosts";
 import { type AgentEvent, defaultAgentConfig, type NodeInput, SingleThread } from "@patina/replication";
@@ -56,7 +56,7 @@ export class HostProcess implements HostAgent {
   readonly events = { done: async (): Promise<void> => undefined };
   readonly #options: HostProcessOptions;
   readonly #listeners: ((event: AgentEvent) => void)[] = [];
-  readonly #faults = new Map<keyof typeof FINDINGS, () => string | undefined>();
+  readonly #faults = new Map<FindingName, () => string | undefined>();
   readonly #waiting = new Map<number, (outcome: WriteOutcome) => void>();
   #assertMayWrite: (write: Write) => void = () => undefined;
   #unreadyReasons: () => readonly string[] = () => [];
@@ -114,7 +114,7 @@ export class HostProcess implements HostAgent {
 
   /** What makes `patina status` fail at this agent: its findings, and enlisted members that do not answer. */
   problems(): string[] {
-    const found = [...this.#faults].flatMap(([name, text]) => (FINDINGS[name] === "problem" && text() ? name : []));
+    const found = [...this.#faults].flatMap(([name, text]) => (severityOf(name) === "problem" && text() ? name : []));
     const heard = new Set([this.nodeId, ...this.members().flatMap((it) => (it.state === "alive" ? it.nodeId : []))]);
     return [...found, ...(this.store.members.roster().every((node) => heard.has(node)) ? [] : ["silent-member"])];
   }
@@ -148,7 +148,7 @@ export class HostProcess implements HostAgent {
     for (const listener of this.#listeners) listener(event);
   }
 
-  watchFault(name: keyof typeof FINDINGS, text: () => string | undefined): void {
+  watchFault(name: FindingName, text: () => string | undefined): void {
     this.#faults.set(name, text);
   }
 

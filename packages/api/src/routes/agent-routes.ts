@@ -207,7 +207,7 @@ function addCheckpointRoutes(app: Hono, checkpoints: CheckpointsPort, generation
     return await checkpoints.verify(c.req.param("id"), c.req.query("data") !== "false");
   });
   serve(app, API.drillCheckpoint, async (c) => checkpoints.drill(c.req.param("id")));
-  serve(app, API.listCheckpointNotes, () => ({ notes: checkpoints.notes() }));
+  serve(app, API.listCheckpointNotes, () => ({ notes: checkpoints.notes(), waitingMs: checkpoints.waitingMs() }));
   serve(app, API.countBeyondCheckpoint, async (c) => ({ rows: await checkpoints.beyond(c.req.param("id")) }));
   serve(app, API.probeStore, async () => ({ key: await checkpoints.probe() }));
   serve(app, API.getPendingRestore, async () => ({ pending: (await generations?.pending()) ?? null }));

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { AFTER, text, whole } from "../parameters.js";
 import { declare } from "../route.js";
 import { lazy, named } from "../schema.js";
+import { reportedFinding } from "../shapes/health.js";
 import { cluster, counts, NEWER, retried, row, stamp, strings } from "../shapes/values.js";
 
 export const QUARANTINE_PAGE = { usual: 100, max: 1000 } as const;
@@ -50,6 +51,10 @@ export const clusterRoutes = declare({
         unconfirmed: z.literal(true).optional().describe("Since the start, no peer has confirmed this agent's data."),
         warnings: strings().optional().describe("Faults of the setup that an operator has to correct."),
         problems: strings().optional().describe("Those of the warnings that make `patina status` fail."),
+        findings: z
+          .array(reportedFinding())
+          .optional()
+          .describe(`The warnings with their names and remedies. ${NEWER}`),
         certificate_ended: z.string().optional().describe("For all callers: when this agent's certificate expired."),
         code: z.string().optional().describe("With `hint`, if an operator has to act."),
         hint: z.string().optional(),

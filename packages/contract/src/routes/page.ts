@@ -1,10 +1,11 @@
 /** Routes of the web page. Routers serve it, and each region reports its own health to them. Durations are ages, so that the browser's clock does not matter. */
 import { z } from "zod";
-import { flag } from "../parameters.js";
+import { flag, text } from "../parameters.js";
 import { declare } from "../route.js";
 import { named } from "../schema.js";
 import { event } from "../shapes/event.js";
-import { counts, indexGrade, location, NEWER } from "../shapes/values.js";
+import { hurtApps, severity, waitingMs } from "../shapes/health.js";
+import { counts, indexGrade, location, NEWER, strings } from "../shapes/values.js";
 
 const tileState = named("TileState", () =>
   z
@@ -14,14 +15,25 @@ const tileState = named("TileState", () =>
 
 const reportFields = () => {
   const isProblem = z.boolean().optional().describe(`It makes \`patina status\` fail. ${NEWER}`);
+  const kind = { name: z.string().optional().describe(NEWER), severity: severity().optional() };
+  const agents = z.int().optional().describe("How many agents say so.");
+  const unwell = z.object({
+    worker: z.string(),
+    state: tileState(),
+    forMs: z.number().optional().describe("For how long it has been missed."),
+    reasons: strings().optional().describe("Why it is not ready."),
+    successor: z.string().optional().describe("Another host that runs with its name."),
+    removal: z.string().optional().describe("The command that removes only this host of a shared name."),
+  });
   return {
     by: z.string(),
     workers: z.partialRecord(tileState(), z.int()),
+    unwell: z.array(unwell).optional().describe(`The first agents that are dead, stopped or behind. ${NEWER}`),
     notices: z
-      .array(z.object({ worker: z.string(), text: z.string(), isProblem }))
+      .array(z.object({ worker: z.string(), text: z.string(), isProblem, ...kind, agents }))
       .describe("The first reasons and warnings of the members' `/readyz`."),
     checkpoints: z
-      .object({ ageMs: z.number().nullable(), provedAgeMs: z.number().nullable() })
+      .object({ ageMs: z.number().nullable(), provedAgeMs: z.number().nullable(), waitingMs: waitingMs() })
       .nullable()
       .describe("Null without an object store. An age is null without such a checkpoint."),
     tiles: z
@@ -51,6 +63,7 @@ const regionOverview = named("RegionOverview", () =>
       .nullable()
       .describe("The last report, even if the region has fallen silent since."),
     failure: z.string().nullable().describe("Why the last request for a report failed."),
+    waiting: z.string().optional().describe("Why agents without data wait, as they have noted in the store."),
   }),
 );
 
@@ -94,7 +107,12 @@ export const pageRoutes = declare({
     summary: "Sums up the health of every region.",
     right: "read",
     answer: named("FleetOverview", () =>
-      z.object({ apps: z.int(), regions: z.array(regionOverview()), routers: clusterReport() }),
+      z.object({
+        apps: z.int(),
+        regions: z.array(regionOverview()),
+        routers: clusterReport(),
+        hurt: hurtApps().optional().describe(NEWER),
+      }),
     ),
   },
   getRegionOverview: {
@@ -120,7 +138,10 @@ export const pageRoutes = declare({
     summary: "Sums up the health of this region.",
     right: "read",
     guestsAt: "regional",
-    query: { workers: flag("Lists every worker.") },
+    query: {
+      workers: flag("Lists every worker."),
+      named: text("Lists only a few workers, whose names have this text."),
+    },
     answer: clusterReport,
   },
   listRestorePoints: {

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { flag } from "../parameters.js";
 import { declare, NDJSON } from "../route.js";
 import { lazy, named } from "../schema.js";
+import { waitingMs } from "../shapes/health.js";
 import { counts, stamp, strings } from "../shapes/values.js";
 
 /** One transaction, short enough for the thread that also answers requests. */
@@ -134,7 +135,10 @@ export const recoveryRoutes = declare({
     summary: "Lists the checkpoints that the members know, without reading the object store.",
     right: "read",
     answer: named("CheckpointNotes", () =>
-      z.object({ notes: z.array(z.object({ level: z.string(), manifest: z.string(), atMs: z.number() })) }),
+      z.object({
+        notes: z.array(z.object({ level: z.string(), manifest: z.string(), atMs: z.number() })),
+        waitingMs: waitingMs(),
+      }),
     ),
   },
   countBeyondCheckpoint: {

@@ -8,7 +8,7 @@ let setup: Parameters<typeof readinessOf>[3] = { found: new Map() };
 function readiness(hasSynced: boolean, unadopted?: Error, doubled?: AppError): unknown {
   const agent = { hasSynced } as Parameters<typeof readinessOf>[0]["agent"];
   const schemas = { unadopted } as Parameters<typeof readinessOf>[1]["schemas"];
-  return readinessOf({ agent, doubled }, { schemas }, hasSynced ? [] : ["it lags"], setup);
+  return readinessOf({ agent, doubled }, { cluster: { name: "iad" }, schemas }, hasSynced ? [] : ["it lags"], setup);
 }
 
 test("an agent is ready without reasons against it, and lists all of them otherwise", () => {
@@ -35,12 +35,25 @@ test("a replaced agent gives only that reason, with a stable code and a remedy",
 
 test("faults of the setup are warnings, and leave the agent ready", () => {
   setup = { found: new Map([["silent-seeds", "no answer from these seeds"]]) };
-  expect(readiness(true)).toEqual({ ready: true, reasons: [], warnings: ["no answer from these seeds"] });
+  expect(readiness(true)).toEqual({
+    ready: true,
+    reasons: [],
+    warnings: ["no answer from these seeds"],
+    findings: [
+      {
+        name: "silent-seeds",
+        severity: "warning",
+        text: "no answer from these seeds",
+        remedy: "Check gossip.seeds and their port",
+        runbook: "ops/guide/operate/sizing.md#ports",
+      },
+    ],
+  });
 });
 
 test("a change in quarantine is a problem for `patina status`, and leaves the agent ready", () => {
   const driver = { agent: { hasSynced: true }, doubled: undefined } as Parameters<typeof readinessOf>[0];
-  const store = { schemas: { unadopted: undefined } };
+  const store = { cluster: { name: "iad" }, schemas: { unadopted: undefined } };
   const named = ["2 changes"];
   expect(readinessOf(driver, store, [], { found: new Map([["quarantined-changes", "2 changes"]]) })).toMatchObject({
     ready: true,

@@ -1,9 +1,9 @@
 /** Computes the answer of `/readyz`: whether this agent may be queried, and why not. */
 import type { Readiness } from "@patina/api";
 import type { AppError } from "@patina/base";
+import { KINDS, remedyIn } from "@patina/health";
 import type { SqliteStore } from "@patina/store";
 import type { AgentDriver } from "../agent-driver.js";
-import { FINDINGS } from "../setup-faults/findings.js";
 import type { SetupFaults } from "../setup-faults/setup-faults.js";
 
 const JOINING =
@@ -11,7 +11,7 @@ const JOINING =
 
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,
-  store: { readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> },
+  store: { readonly cluster: { readonly name: string }; readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> },
   otherReasons: readonly string[],
   setup: Pick<SetupFaults, "found">,
   revoked?: AppError,
@@ -33,14 +33,18 @@ export function readinessOf(
       : [`its certificate has expired at ${certificateEnded}, so other agents and HTTPS clients refuse it`];
   const reasons = [...expired, ...unsynced, ...joining, ...behind, ...otherReasons];
   const isUnconfirmed = driver.agent.isUnconfirmed;
-  const warnings = [...setup.found.values()];
-  const problems = [...setup.found].flatMap(([fault, text]) => (FINDINGS[fault] === "problem" ? text : []));
+  const findings = [...setup.found].map(([name, text]) => {
+    const [severity, , remedy, runbook] = KINDS[name];
+    return { name, severity, text, remedy: remedyIn(store.cluster.name, remedy), runbook: `ops/${runbook}` };
+  });
+  const warnings = findings.map(({ text }) => text);
+  const problems = findings.flatMap(({ severity, text }) => (severity === "problem" ? text : []));
   return {
     ready: reasons.length === 0,
     reasons,
     ...(certificateEnded === undefined ? {} : { certificate_ended: certificateEnded }),
     ...(isUnconfirmed ? { unconfirmed: true } : {}),
-    ...(warnings.length === 0 ? {} : { warnings }),
+    ...(warnings.length === 0 ? {} : { warnings, findings }),
     ...(problems.length === 0 ? {} : { problems }),
   };
 }

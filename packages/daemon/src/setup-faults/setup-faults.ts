@@ -3,6 +3,7 @@
  * left out so that they hold up no others. Each one is logged when it appears, and shown in `/readyz` and the metrics while it lasts.
  */
 import { originNode, usableApi } from "@patina/base";
+import type { FindingName } from "@patina/health";
 import type { Member } from "@patina/membership";
 import { type AgentStore, type CheckpointService, futureStampsFault } from "@patina/recovery";
 import { everySeconds, type Stop, systemNow } from "@patina/system";
@@ -11,7 +12,6 @@ import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
 import { datagramFault, stalledFault } from "./lag.js";
 import { waysOf } from "./ways.js";
-import type { SetupFault } from "./findings.js";
 import { SharedAddress } from "./shared-address.js";
 
 export type FaultText = () => string | undefined;
@@ -22,7 +22,7 @@ export interface SetupFaultsOptions {
   /** Seeds that have not answered since the start. */
   readonly silentSeeds: () => readonly string[];
   /** Other faults in words; undefined without one. A tier can add further ones with `watch`. */
-  readonly others: Partial<Record<SetupFault, FaultText>>;
+  readonly others: Partial<Record<FindingName, FaultText>>;
   readonly log: Pick<Logger, "warn" | "info">;
   readonly monotonicMs?: () => number;
 }
@@ -40,13 +40,13 @@ export class SetupFaults {
   readonly #beganMs: number;
   readonly #stopLooking: Stop;
   readonly #sharedAddress = new SharedAddress();
-  readonly #texts: Map<SetupFault, FaultText>;
-  #found: ReadonlyMap<SetupFault, string> = new Map();
-  #early: ReadonlyMap<SetupFault, string> | undefined;
+  readonly #texts: Map<FindingName, FaultText>;
+  #found: ReadonlyMap<FindingName, string> = new Map();
+  #early: ReadonlyMap<FindingName, string> | undefined;
 
   constructor(options: SetupFaultsOptions) {
     this.#options = options;
-    this.#texts = new Map(Object.entries(options.others) as [SetupFault, FaultText][]);
+    this.#texts = new Map(Object.entries(options.others) as [FindingName, FaultText][]);
     this.watch("shared-address", () => this.#sharing());
     this.watch("silent-seeds", () => this.#silence());
     this.#monotonicMs = options.monotonicMs ?? ((): number => systemNow().monotonicMs);
@@ -55,12 +55,12 @@ export class SetupFaults {
   }
 
   /** The present faults, in words. */
-  get found(): ReadonlyMap<SetupFault, string> {
+  get found(): ReadonlyMap<FindingName, string> {
     return this.#early ?? this.#found;
   }
 
   /** A fault that every restart causes for a moment counts only after so many seconds. They are counted in looks, which a stall delays. */
-  watch(fault: SetupFault, text: FaultText, afterSeconds = 0): void {
+  watch(fault: FindingName, text: FaultText, afterSeconds = 0): void {
     let looks = 0;
     this.#texts.set(fault, () => {
       const found = text();
@@ -72,7 +72,7 @@ export class SetupFaults {
   /** Runs every second. */
   look(): void {
     const { log } = this.#options;
-    const found = new Map<SetupFault, string>();
+    const found = new Map<FindingName, string>();
     for (const [fault, textOf] of this.#texts) {
       const text = textOf();
       if (text !== undefined) found.set(fault, text);
@@ -83,7 +83,7 @@ export class SetupFaults {
   }
 
   /** For a fault that must show at the moment of its cause. `look` logs it. */
-  lookAt(fault: SetupFault): void {
+  lookAt(fault: FindingName): void {
     const text = this.#texts.get(fault)?.();
     if (text !== undefined) this.#early = new Map([...this.found, [fault, text]]);
   }
@@ -136,6 +136,7 @@ export function watchSetup(
         futureStampsFault(driver.store, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
       "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
+      "refused-checkpoint": () => checkpoints?.status.refusal,
       "former-store": () => agentStore?.outdatedSetting,
       "ignored-proxy": () => agentStore?.ignoredProxy,
       "unrestorable-backup": () => checkpoints?.lostWrites.fault ?? checkpoints?.upkeep.fault,

@@ -2,21 +2,25 @@
 import { PatinaClient } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
+import { reportedIn, SEVERITIES } from "@patina/health";
 import { systemNow } from "@patina/system";
 import type { ClusterReport, WorkerState } from "./documents.js";
+import { Roster } from "./roster.js";
 
 /** Members are asked for their readiness in turn: all of 5,000 within about three minutes. */
 const ASKED_PER_ROUND = 50;
 const ROUND_EVERY_MS = 2000;
 const TIMEOUT_MS = 1500;
-const NOTICES_MAX = 10;
+const NOTICES_MAX = 20;
 const EVENTS_SHOWN_MAX = 30;
 const SECONDS_KEPT = 120;
-const STATES: Readonly<Record<string, WorkerState>> = { suspect: "suspect", left: "stopped", dead: "dead" };
+const FOUND_MAX = 20;
+
+type Notice = ClusterReport["notices"][number];
 
 export class ClusterReporter {
   readonly #daemon: Daemon;
-  readonly #differing: ReadonlySet<string>;
+  readonly #differs: (node: string) => boolean;
   /** By node. A member that refuses this agent's certificate gives no reasons. */
   readonly #readiness = new Map<string, Answer<typeof API.getReadiness>>();
   /** Changed rows by second. */
@@ -25,9 +29,9 @@ export class ClusterReporter {
   #roundMs = -Infinity;
   #turn = 0;
 
-  constructor(daemon: Daemon, differing: ReadonlySet<string>) {
+  constructor(daemon: Daemon, differs: (node: string) => boolean) {
     this.#daemon = daemon;
-    this.#differing = differing;
+    this.#differs = differs;
     daemon.onEvent((event) => {
       if (event.kind !== "changed") return;
       const now = second();
@@ -40,36 +44,17 @@ export class ClusterReporter {
     });
   }
 
-  report(isDetailed: boolean): ClusterReport {
-    const { store, nodeId, apiUrl } = this.#daemon;
-    const members = new Map(
-      this.#daemon.members().map(({ nodeId: node, state, meta }) => [node, { state, api: meta.api }]),
-    );
-    members.set(nodeId, { state: "alive", api: apiUrl });
-    this.#askSome(new Map([...members].flatMap(([node, { state, api }]) => (state === "alive" ? [[node, api]] : []))));
-    const names = store.workers.all();
-    const nodes = new Set([nodeId, ...store.members.roster()]);
-    const nameOf = (node: string): string => {
-      const [name, address] = [names.get(node), members.get(node)?.api.replace(/^\w+:\/\//, "")];
-      if (name === undefined) return address ?? node.slice(0, 8);
-      const isShared = store.workers.nodesNamed(name).some((other) => other !== node && nodes.has(other));
-      return isShared ? `${name} (node ${node.slice(0, 8)}${address === undefined ? "" : ` at ${address}`})` : name;
-    };
-    const tiles = [...nodes].map((node) => {
-      return [nameOf(node), STATES[members.get(node)?.state ?? "dead"] ?? this.#stateOfRunning(node)] as const;
-    });
-    const workers: Partial<Record<WorkerState, number>> = {};
-    for (const [, state] of tiles) workers[state] = (workers[state] ?? 0) + 1;
-    const said = [...this.#readiness].flatMap(([node, { reasons = [], warnings = [], problems = [] }]) =>
-      [...reasons, ...warnings].map(
-        (text) => [text, { worker: nameOf(node), text, isProblem: problems.includes(text) }] as const,
-      ),
-    );
-    const notices = [...new Map(said).values()]
-      .sort((a, b) => Number(b.isProblem) - Number(a.isProblem))
-      .slice(0, NOTICES_MAX);
-    const summary = { by: nameOf(nodeId), workers, notices, checkpoints: this.#checkpoints() };
-    if (!isDetailed) return summary;
+  /** With `named`, the tiles are only the first workers whose names have that text. */
+  report(isDetailed: boolean, named?: string): ClusterReport {
+    const roster = new Roster(this.#daemon, (node) => this.#stateOfRunning(node));
+    this.#askSome(roster.running);
+    const summary = { ...roster.summary((node) => this.#readiness.get(node)?.reasons), notices: this.#notices(roster) };
+    if (!isDetailed && named === undefined) return summary;
+    const tiles = [...roster.states].map(([node, state]) => [roster.nameOf(node), state] as const);
+    if (named !== undefined) {
+      const found = tiles.filter(([name]) => name.toLowerCase().includes(named.toLowerCase()));
+      return { ...summary, tiles: found.sort(([a], [b]) => a.length - b.length).slice(0, FOUND_MAX) };
+    }
     const length = Math.min(SECONDS_KEPT, second() - this.#firstSecond);
     return {
       ...summary,
@@ -84,18 +69,24 @@ export class ClusterReporter {
   }
 
   #stateOfRunning(node: string): WorkerState {
-    if (this.#differing.has(node)) return "differs";
+    if (this.#differs(node)) return "differs";
     return this.#readiness.get(node)?.ready === false ? "behind" : "alive";
   }
 
-  #checkpoints(): ClusterReport["checkpoints"] {
-    if (this.#daemon.config.checkpoint === undefined) return null;
-    const notes = this.#daemon.store.checkpoints.list();
-    const ageOf = (isProved: boolean): number | null => {
-      const times = notes.filter(({ level }) => (level === "verified") === isProved).map(({ atMs }) => atMs);
-      return times.length === 0 ? null : Math.max(0, Math.round(systemNow().wallMs - Math.max(...times)));
-    };
-    return { ageMs: ageOf(false), provedAgeMs: ageOf(true) };
+  /** What several agents say in the same words is one notice. */
+  #notices(roster: Roster): Notice[] {
+    const byText = new Map<string, Notice>();
+    for (const [node, readiness] of this.#readiness) {
+      const reasons = (readiness.reasons ?? []).map(
+        (text) => ({ name: "unready-agent", severity: "note", text }) as const,
+      );
+      for (const { name, severity, text } of [...reportedIn(readiness), ...reasons]) {
+        const { worker = roster.nameOf(node), agents = 0 } = byText.get(text) ?? {};
+        byText.set(text, { worker, text, isProblem: severity === "problem", name, severity, agents: agents + 1 });
+      }
+    }
+    const rankOf = ({ severity = "warning" }: Notice): number => SEVERITIES.indexOf(severity);
+    return [...byText.values()].sort((a, b) => rankOf(a) - rankOf(b)).slice(0, NOTICES_MAX);
   }
 
   #askSome(running: ReadonlyMap<string, string>): void {

@@ -8,3 +8,7 @@ export type FleetOverview = Answer<Api["getFleetOverview"]>;
 export type RestorePoints = Answer<Api["listRestorePoints"]>;
 export type RestorePoint = RestorePoints["points"][number];
 export type RestorePreview = Answer<Api["previewRegionRestore"]>;
+export type RegionHurtApps = Answer<Api["listHurtApps"]>;
+export type AppHealthPage = Answer<Api["listAppHealth"]>;
+export type WorkerReport = Answer<Api["getWorkerOverview"]>;
+export type FoundWorkers = Answer<Api["findWorkers"]>;

@@ -2,9 +2,13 @@
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
+import { factsOfRegion } from "@patina/health";
 import { z } from "zod";
-import type { AgentContext, GlobalContext } from "../context.js";
+import type { GlobalContext, RegionalContext } from "../context.js";
 import { lazy, notConfigured } from "../on-demand.js";
+import { appsQuestionOf } from "./apps-question.js";
+import { watchConditions } from "./conditions-metrics.js";
+import { heartbeatOf } from "./heartbeats.js";
 import { overviewOf } from "./overview.js";
 
 export type { FleetOverview, RegionOverview, WorkerState } from "./documents.js";
@@ -18,17 +22,30 @@ const sections = {
 
 export const globalPage: Feature<GlobalContext, typeof sections> = {
   sections,
-  start({ daemon, routes, rib, regions, agents }, config) {
-    const parts = { rib, regions, agents, own: overviewOf(daemon) };
+  start({ daemon, routes, rib, regions, agents, isIndexLoaded }, config) {
+    const parts = { rib, regions, agents, isIndexLoaded, own: overviewOf(daemon) };
+    // `patina status` reads the fleet's health here too, so only the page's files and the store's listings need `ui.enabled`.
+    const data = lazy(async () => new (await import("./page-data.js")).PageData(parts));
     const page = lazy(async () => {
       if (!config.ui.enabled) throw notConfigured("the web page", "ui.enabled");
-      const [{ PageData }, { pageFiles }] = await Promise.all([import("./page-data.js"), import("./page-files.js")]);
-      return { data: new PageData(parts), serve: pageFiles() };
+      return { data: await data(), serve: (await import("./page-files.js")).pageFiles() };
     });
+    const factsOf = (region: string) => {
+      const failure = agents.isLost(region) ? "this router counts it as lost" : null;
+      return factsOfRegion({ region, ...heartbeatOf(rib, region), failure, report: null });
+    };
+    watchConditions(daemon, "global", () => ({ regions: regions().map(factsOf) }));
     serve(routes, API.getRoot, (c) => c.redirect("/ui/"));
     serve(routes, API.getPageFile, async (c) => (await page()).serve(c));
-    serve(routes, API.getFleetOverview, async () => await (await page()).data.fleet());
-    serve(routes, API.getRegionOverview, async (c) => await (await page()).data.region(c.req.param("region")));
+    serve(routes, API.getFleetOverview, async () => await (await data()).fleet());
+    serve(routes, API.listAppHealth, async (c) => await (await data()).apps.page(appsQuestionOf(c.req.query())));
+    serve(routes, API.findWorkers, async (c) => await (await data()).findWorkers(c.req.query("contains") ?? ""));
+    serve(routes, API.getRegionOverview, async (c) => await (await data()).region(c.req.param("region")));
+    serve(
+      routes,
+      API.getWorkerOverview,
+      async (c) => await (await data()).worker(c.req.param("region"), c.req.param("name")),
+    );
     serve(
       routes,
       API.listRegionRestorePoints,
@@ -42,12 +59,15 @@ export const globalPage: Feature<GlobalContext, typeof sections> = {
   },
 };
 
-export const regionalPage: Feature<AgentContext> = {
+export const regionalPage: Feature<RegionalContext> = {
   sections: {},
-  start({ daemon, routes }) {
+  start({ daemon, routes, knownHurt }) {
     const { name: region } = daemon.store.cluster;
     const { reporter, restorePoints } = overviewOf(daemon);
-    serve(routes, API.getClusterReport, async (c) => (await reporter()).report(c.req.query("workers") === "true"));
+    watchConditions(daemon, region, () => ({ hurt: knownHurt?.() }));
+    serve(routes, API.getClusterReport, async (c) =>
+      (await reporter()).report(c.req.query("workers") === "true", c.req.query("named")),
+    );
     serve(routes, API.listRestorePoints, async () => await (await restorePoints()).list(region));
     serve(routes, API.previewRestore, async (c) => await (await restorePoints()).preview(region, c.req.param("id")));
   },

@@ -4,22 +4,41 @@ import { lazy } from "../on-demand.js";
 import type { ClusterReporter } from "./cluster-reporter.js";
 import type { RestorePointReader } from "./restore-points.js";
 
+/** As the alert PatinaCopiesDiffer. In a large cluster, two members may not compare their rows again for long. */
+const DIFFERS_FOR_MS = 600_000;
+/** Two agents merge their rows at once, which ends most differences. */
+const MERGED_WITHIN_SECONDS = 20;
+
 export interface Overview {
   readonly reporter: () => Promise<ClusterReporter>;
   readonly restorePoints: () => Promise<RestorePointReader>;
 }
 
 export function overviewOf(daemon: Daemon): Overview {
-  // Followed from the start, because a difference may be found long before anybody looks.
-  const differing = new Set<string>();
-  daemon.onEvent((event) => {
-    if (event.kind === "divergence") differing.add(event.peer);
-    if (event.kind === "agreed") differing.delete(event.peer);
-  });
+  const differs = watchDifferences(daemon);
   return {
-    reporter: lazy(async () => new (await import("./cluster-reporter.js")).ClusterReporter(daemon, differing)),
+    reporter: lazy(async () => new (await import("./cluster-reporter.js")).ClusterReporter(daemon, differs)),
     restorePoints: lazy(
       async () => new (await import("./restore-points.js")).RestorePointReader(daemon.checkpointStore),
     ),
   };
+}
+
+/** Follows them from the start, because a difference may be found long before anybody looks. Returns whether a node's copy differs. */
+function watchDifferences(daemon: Daemon): (node: string) => boolean {
+  const foundMs = new Map<string, number>();
+  const differs = (node: string): boolean =>
+    daemon.now().monotonicMs - (foundMs.get(node) ?? -Infinity) < DIFFERS_FOR_MS;
+  daemon.onEvent((event) => {
+    if (event.kind === "divergence") foundMs.set(event.peer, daemon.now().monotonicMs);
+    if (event.kind === "agreed") foundMs.delete(event.peer);
+  });
+  const text = (): string | undefined => {
+    for (const node of foundMs.keys()) if (!differs(node)) foundMs.delete(node);
+    const peer =
+      foundMs.size === 0 ? undefined : daemon.members().find((it) => it.state === "alive" && differs(it.nodeId));
+    return peer && `${peer.meta.api} has the same versions as this agent, but other rows, so no checkpoint is taken`;
+  };
+  daemon.watchFault("differing-copies", text, MERGED_WITHIN_SECONDS);
+  return differs;
 }

@@ -1,56 +1,96 @@
-/** Collects the web page's data from the regions. All open pages share each request, and no page waits for a dead region. */
+/** Collects the fleet's health from the regions, for the page and the command. All callers share each request, and none waits for a dead region. */
 import { setTimeout as delay } from "node:timers/promises";
 import type { PatinaClient } from "@patina/api";
-import { AppError, messageOf } from "@patina/base";
+import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { defaultRouterConfig, gradeOf, type Rib } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import { LRUCache } from "lru-cache";
-import type { RegionRequests } from "../context.js";
+import type { GlobalContext } from "../context.js";
+import type {
+  ClusterReport,
+  FleetOverview,
+  FoundWorkers,
+  RegionOverview,
+  RestorePoints,
+  RestorePreview,
+  WorkerReport,
+} from "./documents.js";
+import { FleetApps } from "./fleet-apps.js";
+import { heartbeatOf } from "./heartbeats.js";
+import { Latest } from "./latest.js";
 import type { Overview } from "./overview.js";
-import type { ClusterReport, FleetOverview, RegionOverview, RestorePoints, RestorePreview } from "./documents.js";
 
-export interface PageParts {
-  readonly rib: Rib;
-  readonly regions: () => readonly string[];
-  readonly agents: RegionRequests;
+export interface PageParts extends Pick<GlobalContext, "rib" | "regions" | "agents" | "isIndexLoaded"> {
   readonly own: Overview;
 }
 
 const REPORT_EVERY_MS = 1000;
 /** How long a page waits for a fresh report, before it gets the last one with its age. */
 const PATIENCE_MS = 250;
+/** A request may try several frozen agents before it fails. The region counts as silent sooner. */
+const SILENT_AFTER_MS = 5000;
+const SEARCH_WITHIN_MS = 1000;
+const FOUND_MAX = 20;
 /** Listing an object store costs money. */
 const RESTORE_POINTS_EVERY_MS = 5000;
+const WAITING_EVERY_MS = 15_000;
 const OF_STORE = { timeoutMs: 20_000 };
 /** The entries used longest ago are dropped, and fetched again. */
 const KEPT_MAX = 1000;
 
-interface Asked {
-  askedMs: number;
-  last?: { readonly report: ClusterReport; readonly atMs: number; readonly tookMs: number };
-  failure: string | null;
-  waited?: Promise<void>;
-}
-
 export class PageData {
+  readonly apps: FleetApps;
   readonly #parts: PageParts;
-  readonly #reports = new LRUCache<string, Asked>({ max: KEPT_MAX });
+  readonly #reports = new LRUCache<string, Latest<ClusterReport>>({ max: KEPT_MAX });
+  readonly #waiting = new LRUCache<string, Latest<string | undefined>>({ max: KEPT_MAX });
   readonly #shared = new LRUCache<string, Promise<object>>({ max: KEPT_MAX, ttl: RESTORE_POINTS_EVERY_MS });
 
   constructor(parts: PageParts) {
     this.#parts = parts;
+    this.apps = new FleetApps({
+      ...parts,
+      regions: () => parts.regions().filter((region) => parts.rib.regions.has(region)),
+      isSilent: async (region) => (await this.#reportOf(region, false)).failure !== null,
+    });
   }
 
   async fleet(): Promise<FleetOverview> {
     const { rib, own, regions: names } = this.#parts;
-    const regions = await Promise.all(
-      names()
-        .toSorted()
-        .map(async (region) => this.#overview(region, false)),
+    const asked = names()
+      .toSorted()
+      .map(async (region) => this.#overview(region, false));
+    const [regions, hurt, reporter] = await Promise.all([
+      Promise.all(asked),
+      this.apps.hurt(PATIENCE_MS),
+      own.reporter(),
+    ]);
+    return { apps: rib.fib.size, regions, routers: { ...reporter.report(false), events: reporter.events() }, hurt };
+  }
+
+  /** Throws `region-unknown`, and as the region does. */
+  async worker(region: string, name: string): Promise<WorkerReport> {
+    this.#checkName(region);
+    const report = await this.#ask(region, async (client) => client.call(API.getWorkerReport, { path: { name } }));
+    if (report === undefined) throw new AppError("region-unreachable", `${region} does not answer`);
+    return report;
+  }
+
+  async findWorkers(named: string): Promise<FoundWorkers> {
+    const tooLate = delay(SEARCH_WITHIN_MS, undefined, { ref: false });
+    const asked = this.#parts.regions().map(async (region) => {
+      const report = this.#ask(region, async (client) => client.call(API.getClusterReport, { query: { named } }));
+      return { region, tiles: (await Promise.race([report.catch(() => undefined), tooLate]))?.tiles };
+    });
+    const answers = await Promise.all(asked);
+    const workers = answers.flatMap(({ region, tiles = [] }) =>
+      tiles.map(([worker, state]) => ({ region, worker, state })),
     );
-    const reporter = await own.reporter();
-    return { apps: rib.fib.size, regions, routers: { ...reporter.report(false), events: reporter.events() } };
+    return {
+      workers: workers
+        .sort((a, b) => a.worker.length - b.worker.length || a.worker.localeCompare(b.worker))
+        .slice(0, FOUND_MAX),
+      missing: answers.flatMap(({ region, tiles }) => (tiles === undefined ? region : [])),
+    };
   }
 
   /** Throws `region-unknown`. */
@@ -84,8 +124,8 @@ export class PageData {
 
   /** Undefined for a region that is down. Its checkpoints matter most then, and the router's own store usually has them. */
   async #ask<T>(region: string, request: (client: PatinaClient) => Promise<T>): Promise<T | undefined> {
-    const { failure, grade } = await this.#overview(region, false);
-    if (failure !== null || grade !== "fresh") return undefined;
+    const { failure } = await this.#reportOf(region, false);
+    if (failure !== null || heartbeatOf(this.#parts.rib, region).grade !== "fresh") return undefined;
     return this.#parts.agents.ask(region, request);
   }
 
@@ -102,46 +142,44 @@ export class PageData {
   }
 
   async #overview(region: string, isDetailed: boolean): Promise<RegionOverview> {
-    const key = `${region} ${isDetailed}`;
-    const asked = this.#reports.get(key) ?? { askedMs: -Infinity, failure: null };
-    this.#reports.set(key, asked);
-    if (systemNow().monotonicMs - asked.askedMs >= REPORT_EVERY_MS) {
-      asked.waited = Promise.race([this.#refresh(asked, region, isDetailed), delay(PATIENCE_MS)]);
-    }
-    await asked.waited;
-    const [now, state, { last, failure }] = [systemNow(), this.#parts.rib.regions.get(region), asked];
-    const { grade, ageMs } = gradeOf(state, now, defaultRouterConfig);
-    const { generation = 0, location = null } = state ?? {};
-    const report =
-      last === undefined
-        ? null
-        : { ...last.report, ageMs: Math.round(now.monotonicMs - last.atMs), tookMs: last.tookMs };
-    const heardAgeMs = state === undefined ? null : Math.round(ageMs);
+    const { rib } = this.#parts;
+    const { report, failure } = await this.#reportOf(region, isDetailed);
+    const { generation = 0, location = null } = rib.regions.get(region) ?? {};
+    const waiting = failure === null ? undefined : await this.#waitingIn(region);
     return {
       region,
       generation,
-      apps: this.#parts.rib.fib.appsIn(region),
+      apps: rib.fib.appsIn(region),
       location,
-      grade,
-      heardAgeMs,
+      ...heartbeatOf(rib, region),
       report,
       failure,
+      ...(waiting !== undefined && { waiting }),
     };
   }
 
-  async #refresh(asked: Asked, region: string, isDetailed: boolean): Promise<void> {
-    const beganMs = systemNow().monotonicMs;
-    asked.askedMs = Infinity; // One request at a time.
-    try {
-      const report = await this.#parts.agents.ask(region, async (client) =>
-        client.call(API.getClusterReport, { query: { workers: isDetailed } }),
-      );
-      const atMs = systemNow().monotonicMs;
-      asked.last = { report, atMs, tookMs: Math.ceil(atMs - beganMs) };
-      asked.failure = null;
-    } catch (thrown) {
-      asked.failure = messageOf(thrown);
-    }
-    asked.askedMs = beganMs;
+  async #reportOf(region: string, isDetailed: boolean): Promise<Pick<RegionOverview, "report" | "failure">> {
+    const { agents } = this.#parts;
+    const ask = async (): Promise<ClusterReport> =>
+      agents.ask(region, async (client) => client.call(API.getClusterReport, { query: { workers: isDetailed } }));
+    const key = `${region} ${isDetailed}`;
+    const asked = this.#reports.get(key) ?? new Latest(ask, REPORT_EVERY_MS);
+    this.#reports.set(key, asked);
+    await asked.refresh(PATIENCE_MS);
+    const { last, ageMs, pendingMs } = asked;
+    const isSilent = pendingMs > SILENT_AFTER_MS || (agents.isLost(region) && ageMs > SILENT_AFTER_MS);
+    return {
+      report: last === undefined ? null : { ...last.value, ageMs: Math.round(ageMs), tookMs: last.tookMs },
+      failure: asked.failure ?? (isSilent ? "no agent answers in time" : null),
+    };
+  }
+
+  /** The router's own store usually has the region's notes too. */
+  async #waitingIn(region: string): Promise<string | undefined> {
+    const read = async () => (await this.#parts.own.restorePoints()).waiting(region, systemNow().wallMs);
+    const note = this.#waiting.get(region) ?? new Latest(read, WAITING_EVERY_MS);
+    this.#waiting.set(region, note);
+    await note.refresh(PATIENCE_MS);
+    return note.ageMs < 2 * WAITING_EVERY_MS ? note.last?.value : undefined;
   }
 }

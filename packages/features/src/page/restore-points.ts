@@ -1,6 +1,13 @@
 /** Reads from this agent's object store to which times a cluster can be restored, and what a restore would fetch. */
 import { AppError, must } from "@patina/base";
-import { listCheckpoints, type ObjectStore, readChain, readProofs } from "@patina/checkpoint";
+import {
+  listCheckpoints,
+  newestGeneration,
+  type ObjectStore,
+  readChain,
+  readProofs,
+  readWaiting,
+} from "@patina/checkpoint";
 import type { RestorePoints, RestorePreview } from "./documents.js";
 
 /** Two days have 17,000 deltas. Of those within 2 % of each other's age only one is listed, which leaves a few hundred. */
@@ -45,6 +52,13 @@ export class RestorePointReader {
       bytes: sum("bytes"),
       storedBytes: sum("stored"),
     };
+  }
+
+  /** Why the cluster's agents without data wait. Such an agent opens no port, and leaves its reason in the store. */
+  async waiting(cluster: string, nowMs: number): Promise<string | undefined> {
+    const objects = this.#open();
+    const generation = Math.max(1, await newestGeneration(objects, cluster));
+    return (await readWaiting(objects, cluster, { generation, nowMs }))?.reason;
   }
 
   #open(): ObjectStore {

@@ -1,26 +1,5 @@
 /** Numbers and times as the page writes them. */
-
-const NUMBERS = new Intl.NumberFormat("en-US");
-
-export function number(value: number): string {
-  return NUMBERS.format(value);
-}
-
-export function count(value: number, noun: string): string {
-  return `${number(value)} ${noun}${value === 1 ? "" : "s"}`;
-}
-
-export function duration(ms: number): string {
-  const seconds = Math.max(0, Math.round(ms / 1000));
-  if (seconds < 100) return `${seconds} s`;
-  if (seconds < 6000) return `${Math.round(seconds / 60)} min`;
-  return seconds < 172_800 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86_400)} days`;
-}
-
-export function ago(ms: number | null | undefined): string {
-  if (ms === null || ms === undefined) return "never";
-  return ms < 1500 ? "just now" : `${duration(ms)} ago`;
-}
+export { ago, count, duration, number } from "@patina/health";
 
 export function size(bytes: number): string {
   const power = Math.min(3, Math.floor(Math.log2(Math.max(1, bytes)) / 10));

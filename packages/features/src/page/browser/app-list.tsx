@@ -1,35 +1,44 @@
-/** Apps and their regions, a page at a time. The router searches, so the list may have a million apps. */
+/** Apps with their health, the worst first, a page at a time. The router searches, so the list may have a million apps. */
+import { causeText } from "@patina/health";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { FleetOverview } from "../documents.js";
+import type { AppHealthPage, FleetOverview } from "../documents.js";
 import { number } from "../words.js";
 import { usePolled } from "./data.js";
-import { appPath } from "./navigation.js";
+import { appPath, go, useAddress } from "./navigation.js";
 import { Badge, Panel } from "./parts.js";
-
-interface AppsPage {
-  readonly apps: readonly { readonly app: string; readonly regions: readonly { region: string; class: string }[] }[];
-  readonly next: string | null;
-}
+import { APP_TONES } from "./tones.js";
 
 const APPS_PER_PAGE = 24;
 const REGIONS_SHOWN = 3;
-/** Each request walks the router's whole map, so a larger map is asked less often. */
-const EVERY_MS = { small: 3000, large: 30_000 };
+/** A search walks the router's whole map, so a larger map is searched less often. */
+const EVERY_MS = { usual: 2000, large: 30_000 };
 const LARGE_APPS = 10_000;
+const FILTERS = { All: null, Hurt: "hurt", Down: "down" } as const;
 
 export function AppList({ text, fleet }: { text: string; fleet: FleetOverview }): JSX.Element {
+  const address = useAddress();
+  const health = address.searchParams.get("health");
   const [starts, setStarts] = useState<readonly string[]>([]);
-  useEffect(() => setStarts([]), [text]);
+  useEffect(() => setStarts([]), [text, health]);
   const query = new URLSearchParams({ limit: String(APPS_PER_PAGE), after: starts.at(-1) ?? "", contains: text });
-  const { data, error } = usePolled<AppsPage>(
-    `/v1/apps?${query}`,
-    fleet.apps > LARGE_APPS ? EVERY_MS.large : EVERY_MS.small,
-  );
-  const silent = new Set(fleet.regions.filter(({ failure }) => failure !== null).map(({ region }) => region));
-  const pages = (
+  if (health !== null) query.set("health", health);
+  const everyMs = text !== "" && fleet.apps > LARGE_APPS ? EVERY_MS.large : EVERY_MS.usual;
+  const { data, error } = usePolled<AppHealthPage>(`/v1/overview/apps?${query}`, everyMs);
+  const choose = (value: string | null): void => {
+    const next = new URL(address);
+    if (value === null) next.searchParams.delete("health");
+    else next.searchParams.set("health", value);
+    go(next.pathname + next.search);
+  };
+  const controls = (
     <>
       {number(fleet.apps)} in all
+      {Object.entries(FILTERS).map(([name, value]) => (
+        <button aria-pressed={value === health} onClick={() => choose(value)}>
+          {name}
+        </button>
+      ))}
       <button disabled={starts.length === 0} onClick={() => setStarts(starts.slice(0, -1))}>
         Previous
       </button>
@@ -39,22 +48,35 @@ export function AppList({ text, fleet }: { text: string; fleet: FleetOverview })
     </>
   );
   return (
-    <Panel title="Apps" aside={pages}>
+    <Panel title="Apps" aside={controls}>
       {!data?.apps.length && <p class="note">{data === undefined ? (error?.text ?? "Loading.") : "No app found."}</p>}
       <ul class="apps">
-        {data?.apps.map(({ app, regions }) => (
-          <li key={app}>
-            <a data-row href={appPath(app)}>
-              {app}
-            </a>
-            {regions.slice(0, REGIONS_SHOWN).map(({ region, class: cls }) => {
-              if (silent.has(region)) return <Badge tone="bad" word={`${region} silent`} />;
-              return <span class="chip">{cls === "serving" ? region : `${region} standby`}</span>;
-            })}
-            {regions.length > REGIONS_SHOWN && <span class="chip">+{regions.length - REGIONS_SHOWN}</span>}
-          </li>
+        {data?.apps.map((it) => (
+          <App key={it.app} of={it} />
         ))}
       </ul>
     </Panel>
+  );
+}
+
+function App({ of: { app, health, regions } }: { of: AppHealthPage["apps"][number] }): JSX.Element {
+  const hurtFirst = regions.toSorted((a, b) => Number(a.cause === undefined) - Number(b.cause === undefined));
+  return (
+    <li>
+      <a data-row href={appPath(app)}>
+        {app}
+      </a>
+      {hurtFirst.slice(0, REGIONS_SHOWN).map(({ region, class: cls, cause }) =>
+        cause === undefined ? (
+          <span class="chip">{cls === "serving" ? region : `${region} standby`}</span>
+        ) : (
+          <s class="chip" title={causeText(cause)}>
+            {region}
+          </s>
+        ),
+      )}
+      {regions.length > REGIONS_SHOWN && <span class="chip">+{regions.length - REGIONS_SHOWN}</span>}
+      {health !== "standby" && <Badge tone={APP_TONES[health]} word={health} />}
+    </li>
   );
 }

@@ -1,22 +1,50 @@
-/** How the router divides an app's traffic among its regions and weights, and why. */
+/** Where an app's traffic goes from each region, and why. */
 import type { Answer, API } from "@patina/contract";
 import type { JSX } from "preact";
+import { useState } from "preact/hooks";
 import { usePolled } from "./data.js";
 import { Panel, Table } from "./parts.js";
 
-const percent = (share: number): string => `${Number((100 * share).toPrecision(3))} %`;
+type Shares = Answer<typeof API.getShares>;
 
-export function AppShares({ app }: { app: string }): JSX.Element | null {
-  const { data } = usePolled<Answer<typeof API.getShares>>(`/v1/apps/${encodeURIComponent(app)}/shares`, 2000);
+const EVERY_MS = 2000;
+/** Each row asks the router by itself. */
+const CALLERS_FIRST = 6;
+
+const percent = (share: number): string => `${Number((100 * share).toPrecision(3))} %`;
+const pathOf = (app: string, near: string): string =>
+  `/v1/apps/${encodeURIComponent(app)}/shares?near=${encodeURIComponent(near)}`;
+
+export function AppShares({ app, callers }: { app: string; callers: readonly string[] }): JSX.Element | null {
+  const [chosen, choose] = useState<string>();
+  const near = chosen ?? callers[0];
+  const { data } = usePolled<Shares>(near && pathOf(app, near), EVERY_MS);
   if (data === undefined || data.regions.length === 0) return null;
   const weights = [...new Map(data.machines.map((it) => [`${it.region} ${it.weight}`, it])).values()];
   return (
-    <Panel title="Shares of the traffic" aside="for a caller near this router">
+    <Panel title="Where the traffic goes" aside="choose a region to see why">
+      <Table
+        label="Traffic by calling region"
+        head={["From callers in", "Goes to"]}
+        rows={callers}
+        first={CALLERS_FIRST}
+        cells={(caller) => [
+          <button aria-pressed={caller === near} onClick={() => choose(caller)}>
+            {caller}
+          </button>,
+          <Destinations app={app} caller={caller} />,
+        ]}
+      />
       <Table
         label="Shares by region"
-        head={["Region", "Passing", "Share", "Because"]}
+        head={["Region", "Passing", `Share from ${near}`, "Because"]}
         rows={data.regions}
-        cells={({ region, passing, counted, share, why }) => [region, `${passing} of ${counted}`, percent(share), why]}
+        cells={({ region, passing, counted, share, why }) => [
+          region,
+          `${passing} of ${counted}`,
+          percent(share),
+          <span class="reason">{why}</span>,
+        ]}
       />
       {weights.some(({ weight }) => weight !== 1) && (
         <Table
@@ -28,4 +56,10 @@ export function AppShares({ app }: { app: string }): JSX.Element | null {
       )}
     </Panel>
   );
+}
+
+function Destinations({ app, caller }: { app: string; caller: string }): JSX.Element {
+  const { data, error } = usePolled<Shares>(pathOf(app, caller), EVERY_MS);
+  const parts = data?.regions.flatMap(({ region, share }) => (share > 0 ? `${region} ${percent(share)}` : []));
+  return <>{parts === undefined ? (error?.text ?? "…") : parts.join(", ") || "nowhere"}</>;
 }

@@ -1,15 +1,16 @@
 /** An app: where does it run, and who says so? */
 import type { PlacedRegion, Placement } from "@patina/client";
 import { failedCheck, isFailing, REASON_TEXTS, reasonFor, type RegionMachines } from "@patina/endpoints";
+import { type AppPlace, causeText, shellWord } from "@patina/health";
 import type { JSX } from "preact";
-import type { FleetOverview } from "../documents.js";
-import { type Tone, TONE_ORDER } from "../health.js";
+import type { AppHealthPage, FleetOverview } from "../documents.js";
 import { ago, count, number } from "../words.js";
 import { AppHistory } from "./app-history.js";
 import { AppShares } from "./app-shares.js";
 import { usePolled } from "./data.js";
-import { regionPath } from "./navigation.js";
+import { regionPath, workerPath } from "./navigation.js";
 import { Badge, Facts, Headline, Panel, Share, Table, Tiles, Waiting } from "./parts.js";
+import { APP_TONES, type Tone, TONE_ORDER } from "./tones.js";
 
 type Region = PlacedRegion & RegionMachines & { readonly leftOut?: number };
 type Answer = Pick<Placement, "endpoints"> & {
@@ -30,35 +31,26 @@ const SOURCES = { region: "the region", kept: "this router's memory", index: "th
 
 export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): JSX.Element {
   const polled = usePolled<Answer>(`/v1/apps/${encodeURIComponent(app)}/placement`, 1000);
+  const [judged] = usePolled<AppHealthPage>(`/v1/overview/apps?app=${encodeURIComponent(app)}`, 1000).data?.apps ?? [];
   if (polled.data === undefined) return <Waiting {...polled} />;
-  const { result, endpoints, missing } = polled.data;
   const regions = polled.data.regions.toSorted((a, b) => a.region.localeCompare(b.region));
   const machines = regions.flatMap(machinesIn).sort((a, b) => TONE_ORDER.indexOf(a.tone) - TONE_ORDER.indexOf(b.tone));
-  const serving = regions.filter((it) => it.class !== "standby").map(({ region }) => region);
-  const where = serving.length > 4 ? count(serving.length, "region") : new Intl.ListFormat("en-GB").format(serving);
-  const titles = {
-    found: serving.length === 0 ? `${app} is on standby` : `${app} runs in ${where}`,
-    absent: `${app} runs nowhere`,
-    unknown: `No region can say where ${app} runs`,
-  };
-  const down = machines.filter(({ tone }) => tone === "bad").length;
-  const reasons = [...new Set(machines.flatMap(({ tone, why }) => (tone === "bad" ? (why ?? []) : [])))];
   return (
     <>
-      <Headline tone={missing.length + down > 0 ? "warn" : serving.length > 0 ? "good" : "idle"} title={titles[result]}>
-        {endpoints !== undefined && `Proxies get ${count(endpoints.length, "endpoint")}. `}
-        {down > 0 &&
-          `${count(down, "started machine")} ${down === 1 ? "does" : "do"} not pass: ${reasons.join("; ")}. `}
-        {missing.length > 0 && `No answer from ${missing.map(({ region }) => region).join(", ")}.`}
-      </Headline>
+      <AppHeadline app={app} answer={polled.data} judged={judged} machines={machines} />
       {regions.length > 0 && (
         <div class="cards">
           {regions.map((it) => (
-            <RegionCard key={it.region} of={it} fleet={fleet} />
+            <RegionCard
+              key={it.region}
+              of={it}
+              fleet={fleet}
+              place={judged?.regions.find(({ region }) => region === it.region)}
+            />
           ))}
         </div>
       )}
-      <AppShares app={app} />
+      <AppShares app={app} callers={fleet.regions.map(({ region }) => region)} />
       <AppHistory app={app} />
       <Panel title="Machines now" aside="the worst first">
         <Table
@@ -69,9 +61,9 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
             id,
             <Badge {...state} />,
             region,
-            worker,
+            worker && <a href={workerPath(region, worker)}>{worker}</a>,
             <code>{address}</code>,
-            why,
+            <span class="reason">{why}</span>,
           ]}
         />
       </Panel>
@@ -79,24 +71,80 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
   );
 }
 
-function RegionCard({ of, fleet }: { of: Region; fleet: FleetOverview }): JSX.Element {
-  const { region, source, ageMs, instances, leftOut = 0 } = of;
-  const started = instances.filter(({ state = "started" }) => state === "started").length;
-  const tone = source === "region" ? "good" : "warn";
+function AppHeadline(props: {
+  app: string;
+  answer: Answer;
+  judged: AppHealthPage["apps"][number] | undefined;
+  machines: readonly Machine[];
+}): JSX.Element {
+  const { app, answer, judged, machines } = props;
+  const { result, endpoints, missing, regions } = answer;
+  const hurt = judged?.regions.flatMap(({ region, cause }) => (cause === undefined ? [] : { region, cause })) ?? [];
+  const serving = regions.flatMap((it) =>
+    it.class === "standby" || hurt.some(({ region }) => region === it.region) ? [] : it.region,
+  );
+  const listed = (names: readonly string[]): string =>
+    names.length > 4 ? count(names.length, "region") : new Intl.ListFormat("en-GB").format(names.toSorted());
+  const titles = {
+    found: serving.length === 0 ? `${app} is on standby` : `${app} runs in ${listed(serving)}`,
+    absent: `${app} runs nowhere`,
+    unknown: `No region can say where ${app} runs`,
+  };
+  const out = machines.filter(({ tone }) => tone === "bad");
+  const reasons = [...new Set(out.flatMap(({ why }) => why ?? []))];
+  const isDown = judged?.health === "down";
+  const where = isDown ? "" : ` in ${listed(hurt.map(({ region }) => region))}, and runs in ${listed(serving)}`;
+  const usual = missing.length + out.length > 0 ? "warn" : serving.length > 0 ? "good" : "idle";
   return (
-    <section class={`panel card ${tone}`}>
+    <Headline
+      tone={judged !== undefined && hurt.length > 0 ? APP_TONES[judged.health] : usual}
+      title={hurt.length > 0 ? `${app} is down${where}` : titles[result]}
+    >
+      {hurt.map(({ region, cause }) => `In ${region}, ${causeText(cause)}. `)}
+      {endpoints !== undefined &&
+        `Proxies get ${count(endpoints.length, "endpoint")}${isDown && endpoints.length > 0 ? " as the last resort" : ""}. `}
+      {out.length > 0 &&
+        `${count(out.length, "machine")} ${out.length === 1 ? "does" : "do"} not pass: ${reasons.join("; ")}. `}
+      {missing.length > 0 && `No answer from ${missing.map(({ region }) => region).join(", ")}. `}
+      {hurt.length > 0 && <code>patina apps explain {shellWord(app)}</code>}
+    </Headline>
+  );
+}
+
+function RegionCard({
+  of,
+  fleet,
+  place,
+}: {
+  of: Region;
+  fleet: FleetOverview;
+  place: AppPlace | undefined;
+}): JSX.Element {
+  const { region, source, ageMs, instances, leftOut = 0 } = of;
+  const meant = machinesIn(of).filter(({ tone }) => tone !== "idle");
+  const passing = <Share part={meant.filter(({ tone }) => tone !== "bad").length} whole={meant.length} />;
+  const isLive = source === "region";
+  const standing =
+    place?.cause === undefined
+      ? ({ tone: isLive ? "good" : "warn", word: isLive ? "live" : "last known" } as const)
+      : ({ tone: "bad", word: "down" } as const);
+  return (
+    <section class={`panel card ${standing.tone}`}>
       <div class="panel-head">
         <h2>
           <a data-row href={regionPath(region)}>
             {region}
           </a>
         </h2>
-        <Badge tone={tone} word={source === "region" ? "live" : "last known"} />
+        <Badge {...standing} />
       </div>
       <Facts
         kind="facts"
         facts={[
-          ["Machines started", source === "index" ? "unknown" : <Share part={started} whole={instances.length} />],
+          [
+            "Machines passing",
+            isLive ? passing : source === "index" ? "unknown" : <small>last known: {passing}</small>,
+          ],
           [
             "The index says",
             `${of.class ?? "nothing yet"}, ${ago(fleet.regions.find((it) => it.region === region)?.heardAgeMs)}`,

@@ -1,12 +1,14 @@
 /** The first view: is everything healthy, and if not, where is the problem? */
+import { backlogText, factsOfFleet, judgeFleet } from "@patina/health";
 import type { JSX } from "preact";
 import type { FleetOverview, RegionOverview } from "../documents.js";
-import { fleetFindings, standingOf, TONE_ORDER, workerCount } from "../health.js";
 import { ago, count, number } from "../words.js";
 import { AppList } from "./app-list.js";
 import { Events } from "./events.js";
 import { regionPath } from "./navigation.js";
-import { Badge, type Fact, Facts, Findings, Headline, Panel, Share, Table } from "./parts.js";
+import { Badge, type Fact, Facts, Headline, Panel, Share, Table } from "./parts.js";
+import { standingOf, TONE_ORDER, workerCount } from "./tones.js";
+import { Verdict } from "./verdict.js";
 import { WorldMap } from "./world-map.js";
 
 /** More regions become a table. */
@@ -16,7 +18,7 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
   const { apps, routers } = fleet;
   const rank = (region: RegionOverview): number => TONE_ORDER.indexOf(standingOf(region).tone);
   const regions = fleet.regions.toSorted((a, b) => rank(a) - rank(b));
-  const [worst, ...others] = fleetFindings(fleet);
+  const findings = judgeFleet(factsOfFleet(fleet));
   const sum = (of: (region: RegionOverview) => number): number => regions.reduce((all, region) => all + of(region), 0);
   const healthy = sum((region) => Number(standingOf(region).tone === "good"));
   const running = sum(({ report, failure }) => (failure === null ? (report?.workers.alive ?? 0) : 0));
@@ -32,18 +34,16 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
         <Headline tone="idle" title="The fleet's health is unknown">
           Open this page at another router.
         </Headline>
-      ) : worst !== undefined ? (
-        <Headline tone={worst.tone} title={worst.title}>
-          {worst.detail} {worst.region !== undefined && <a href={regionPath(worst.region)}>Open {worst.region}</a>}
-        </Headline>
+      ) : findings.length > 0 ? (
+        <Verdict findings={findings} />
       ) : healthy === regions.length && healthy > 0 ? (
         <Headline tone="good" title="Everything is healthy">
-          All {count(running, "worker")} in {count(healthy, "region")} are running, and no agent has a warning.
+          All {count(running, "worker")} in {count(healthy, "region")} are running, no app is hurt, and no agent has a
+          warning.
         </Headline>
       ) : (
         <Headline tone="idle" title="Waiting for the regions" />
       )}
-      <Findings findings={others} />
       <div class="panel world">
         <Facts kind="figures" facts={figures} />
         <WorldMap regions={regions} />
@@ -63,24 +63,28 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
   );
 }
 
+/** Of a silent region, only the last known figures are shown, and they say so. */
 export function regionFacts({ apps, heardAgeMs, report, failure }: RegionOverview): Fact[] {
+  const isLive = failure === null;
   const since = (which: "ageMs" | "provedAgeMs"): string => {
     if (report === null) return "unknown";
     const ageMs = report.checkpoints?.[which];
     return ageMs === undefined ? "off" : ageMs === null ? "not yet" : ago(ageMs + report.ageMs);
   };
+  const { ageMs = null, waitingMs } = report?.checkpoints ?? {};
+  const isTold = isLive && waitingMs !== undefined;
+  const running = report && <Share part={report.workers.alive ?? 0} whole={workerCount(report)} />;
   return [
     [
       "Workers running",
-      report === null || failure !== null ? (
-        "unknown"
-      ) : (
-        <Share part={report.workers.alive ?? 0} whole={workerCount(report)} />
-      ),
+      isLive ? (running ?? "unknown") : <small>{running === null ? "unknown" : <>last known: {running}</>}</small>,
     ],
-    ["Apps", number(apps)],
+    ["Apps", isLive ? number(apps) : <small>last known: {number(apps)}</small>],
     ["Heartbeat", ago(heardAgeMs)],
-    ["Checkpoint", since("ageMs")],
+    [
+      "Backup",
+      ageMs === null ? since("ageMs") : isTold ? backlogText(waitingMs) : <small>last known: {since("ageMs")}</small>,
+    ],
     ["Restore tested", since("provedAgeMs")],
   ];
 }

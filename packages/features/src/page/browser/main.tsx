@@ -11,10 +11,11 @@ import { Badge, Facts, Headline, Waiting } from "./parts.js";
 import { RegionView } from "./region-view.js";
 import { TimeView } from "./time-view.js";
 import { TimelineView } from "./timeline-view.js";
+import { FoundWorkerList, WorkerView } from "./worker-view.js";
 
 const OLD_AFTER_MS = 5000;
 const KEYS = [
-  ["Find an app", "/"],
+  ["Find an app or a worker", "/"],
   ["Next row, previous row", "j k"],
   ["Go to the fleet", "g f"],
   ["Go to the timeline", "g t"],
@@ -26,25 +27,10 @@ function Page(): JSX.Element {
   const polled = usePolled<FleetOverview>("/v1/overview", 1000);
   const ageMs = useAgeMs(polled.atMs);
   const isOld = ageMs > OLD_AFTER_MS && !document.hidden;
-  const [kind = "", name = "", part = ""] = pathname.slice(FLEET.length).split("/").map(decoded);
+  const [kind = "", name = "", part = "", worker = ""] = pathname.slice(FLEET.length).split("/").map(decoded);
   const text = searchParams.get("q") ?? "";
   const search = (value: string): void =>
     go(value === "" ? FLEET : `${FLEET}?q=${encodeURIComponent(value)}`, text === "" ? "pushState" : "replaceState");
-  const view = (fleet: FleetOverview): JSX.Element => {
-    const isDown = fleet.regions.some(({ region, failure }) => region === name && failure !== null);
-    if (kind === "apps" && name !== "") return <AppView key={name} app={name} fleet={fleet} />;
-    if (kind === "regions" && part === "time") return <TimeView key={name} region={name} isDown={isDown} />;
-    if (kind === "regions") return <RegionView key={name} region={name} />;
-    if (kind === "timeline") return <TimelineView since={searchParams.get("since")} />;
-    if (kind !== "") return <Headline tone="idle" title="There is no such view" />;
-    if (text === "") return <FleetView fleet={fleet} isOld={isOld} />;
-    return (
-      <>
-        <Headline tone="idle" title={`Apps with “${text}”`} />
-        <AppList text={text} fleet={fleet} />
-      </>
-    );
-  };
   return (
     <>
       <header>
@@ -56,8 +42,8 @@ function Page(): JSX.Element {
           <input
             id="search"
             type="search"
-            aria-label="Find an app"
-            placeholder="Find an app"
+            aria-label="Find an app or a worker"
+            placeholder="Find an app or a worker"
             autocomplete="off"
             value={text}
             onInput={(event) => search(event.currentTarget.value)}
@@ -76,8 +62,12 @@ function Page(): JSX.Element {
             This router does not answer. The page shows its last data, and keeps trying.
           </p>
         )}
-        {kind !== "" && <Trail kind={kind} name={name} part={part} />}
-        {polled.data === undefined ? <Waiting {...polled} /> : view(polled.data)}
+        {kind !== "" && <Trail kind={kind} name={name} part={part} worker={worker} />}
+        {polled.data === undefined ? (
+          <Waiting {...polled} />
+        ) : (
+          <View fleet={polled.data} isOld={isOld} path={[kind, name, part, worker]} query={searchParams} />
+        )}
       </main>
       <dialog aria-label="Keys">
         <Facts kind="facts" facts={KEYS.map(([what, keys]) => [what, <code>{keys}</code>])} />
@@ -89,11 +79,50 @@ function Page(): JSX.Element {
   );
 }
 
-function Trail({ kind, name, part }: { kind: string; name: string; part: string }): JSX.Element {
+function View(props: {
+  fleet: FleetOverview;
+  isOld: boolean;
+  path: readonly string[];
+  query: URLSearchParams;
+}): JSX.Element {
+  const { fleet, isOld, path, query } = props;
+  const [kind = "", name = "", part = "", worker = ""] = path;
+  const [text, health] = [query.get("q") ?? "", query.get("health")];
+  const region = fleet.regions.find((it) => it.region === name);
+  if (kind === "apps" && name !== "") return <AppView key={name} app={name} fleet={fleet} />;
+  if (kind === "regions" && part === "time") return <TimeView key={name} region={name} overview={region} />;
+  if (kind === "regions" && worker !== "" && region !== undefined)
+    return <WorkerView key={worker} region={region} worker={worker} />;
+  if (kind === "regions") return <RegionView key={name} region={name} />;
+  if (kind === "timeline") return <TimelineView since={query.get("since")} />;
+  if (kind !== "") return <Headline tone="idle" title="There is no such view" />;
+  if (text === "" && health === null) return <FleetView fleet={fleet} isOld={isOld} />;
+  const filtered = health === "down" ? "Apps that are down" : "Apps that are hurt";
+  return (
+    <>
+      <Headline tone="idle" title={text === "" ? filtered : `Names with “${text}”`} />
+      <AppList text={text} fleet={fleet} />
+      {text !== "" && <FoundWorkerList text={text} />}
+    </>
+  );
+}
+
+function Trail({
+  kind,
+  name,
+  part,
+  worker,
+}: {
+  kind: string;
+  name: string;
+  part: string;
+  worker: string;
+}): JSX.Element {
   return (
     <nav aria-label="Views">
       <span>
         <a href={FLEET}>Fleet</a> / {kind === "timeline" ? "Timeline" : name}
+        {worker !== "" && ` / ${worker}`}
       </span>
       {kind === "regions" && (
         <a class="tab" aria-current={part === "" && "page"} href={regionPath(name)}>

@@ -5,6 +5,8 @@ export const FLEET = "/ui/";
 export const TIMELINE = "/ui/timeline";
 export const appPath = (app: string): string => `/ui/apps/${encodeURIComponent(app)}`;
 export const regionPath = (region: string): string => `/ui/regions/${encodeURIComponent(region)}`;
+export const workerPath = (region: string, worker: string): string =>
+  `${regionPath(region)}/workers/${encodeURIComponent(worker)}`;
 
 export function go(address: string, how: "pushState" | "replaceState" = "pushState"): void {
   history[how](null, "", address);
@@ -13,7 +15,11 @@ export function go(address: string, how: "pushState" | "replaceState" = "pushSta
 
 export function useAddress(): URL {
   const [address, setAddress] = useState(location.href);
-  useEffect(() => addEventListener("popstate", () => setAddress(location.href)), []);
+  useEffect(() => {
+    const follow = (): void => setAddress(location.href);
+    addEventListener("popstate", follow);
+    return () => removeEventListener("popstate", follow);
+  }, []);
   return new URL(address);
 }
 

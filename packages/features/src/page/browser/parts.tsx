@@ -1,10 +1,9 @@
 /** Building blocks of all views. A state always has a word and a shape besides its colour. */
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { Finding, Tone } from "../health.js";
 import { number } from "../words.js";
 import type { Polled } from "./data.js";
-import { regionPath } from "./navigation.js";
+import type { Tone } from "./tones.js";
 
 type Children = { readonly children?: ComponentChildren };
 export type Fact = readonly [name: string, value: ComponentChildren];
@@ -126,25 +125,6 @@ export function Table<T>(props: {
         </button>
       )}
     </>
-  );
-}
-
-export function Findings({ findings }: { findings: readonly Finding[] }): JSX.Element | null {
-  if (findings.length === 0) return null;
-  const cells = ({ tone, title, region, detail }: Finding): ComponentChildren[] => [
-    region === undefined ? (
-      <Badge tone={tone} word={title} />
-    ) : (
-      <a data-row href={regionPath(region)}>
-        <Badge tone={tone} word={title} />
-      </a>
-    ),
-    <span class="prose">{detail}</span>,
-  ];
-  return (
-    <Panel title="Also needs attention">
-      <Table label="Findings" head={["Finding", "What it means"]} rows={findings} first={4} cells={cells} />
-    </Panel>
   );
 }
 

@@ -1,14 +1,16 @@
 /** A region: do all its workers run, and have the same state? */
+import { workerOf } from "@patina/health";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import type { ClusterReport, RegionOverview } from "../documents.js";
-import { regionFindings, WORKER_STATES } from "../health.js";
 import { ago, count, number } from "../words.js";
 import { usePolled } from "./data.js";
 import { Events } from "./events.js";
 import { regionFacts } from "./fleet-view.js";
-import { regionPath } from "./navigation.js";
-import { Badge, Bars, Facts, Findings, Headline, Panel, Table, Tiles, Waiting } from "./parts.js";
+import { regionPath, workerPath } from "./navigation.js";
+import { Badge, Bars, Facts, Headline, Panel, Table, Tiles, Waiting } from "./parts.js";
+import { regionFindings, WORKER_STATES } from "./tones.js";
+import { Verdict } from "./verdict.js";
 
 const SECONDS = 120;
 const BY_NAME = new Intl.Collator("en", { numeric: true });
@@ -18,15 +20,15 @@ export function RegionView({ region }: { region: string }): JSX.Element {
   const polled = usePolled<RegionOverview>(`/v1/regions/${encodeURIComponent(region)}/overview`, 1000);
   if (polled.data === undefined) return <Waiting {...polled} />;
   const { report, failure, generation } = polled.data;
-  const [worst, ...others] = regionFindings(polled.data);
+  const findings = regionFindings(polled.data);
   const changes = report?.changes ?? [];
   const most = Math.max(0, ...changes);
   return (
     <>
-      {worst !== undefined ? (
-        <Headline tone={worst.tone} title={worst.title}>
-          {worst.detail} {failure !== null && <a href={`${regionPath(region)}/time`}>See what can be restored</a>}
-        </Headline>
+      {findings.length > 0 ? (
+        <Verdict findings={findings} here={regionPath(region)}>
+          {failure !== null && <a href={`${regionPath(region)}/time`}>See what can be restored</a>}
+        </Verdict>
       ) : report === null ? (
         <Headline tone="idle" title={`Asking ${region}`} />
       ) : (
@@ -34,13 +36,12 @@ export function RegionView({ region }: { region: string }): JSX.Element {
           Every worker is running, and no copy is known to differ.
         </Headline>
       )}
-      <Findings findings={others} />
       <div class="panel">
         <Facts kind="figures" facts={[...regionFacts(polled.data), ["Generation", generation]]} />
       </div>
       {report !== null && (
         <Panel title="Workers" aside={`as ${report.by} saw them ${ago(report.ageMs)}`}>
-          <Workers tiles={report.tiles ?? []} isOld={failure !== null} />
+          <Workers region={region} tiles={report.tiles ?? []} isOld={failure !== null} />
         </Panel>
       )}
       {failure === null ? (
@@ -61,7 +62,8 @@ export function RegionView({ region }: { region: string }): JSX.Element {
   );
 }
 
-function Workers({ tiles, isOld }: { tiles: NonNullable<ClusterReport["tiles"]>; isOld: boolean }): JSX.Element {
+function Workers(props: { region: string; tiles: NonNullable<ClusterReport["tiles"]>; isOld: boolean }): JSX.Element {
+  const { region, tiles, isOld } = props;
   const [text, setText] = useState("");
   // 5,000 tiles are drawn again only when one of them changes.
   const drawn = useMemo(() => {
@@ -93,7 +95,12 @@ function Workers({ tiles, isOld }: { tiles: NonNullable<ClusterReport["tiles"]>;
           label="Workers"
           head={["Worker", "State"]}
           rows={worstFirst}
-          cells={(it) => [it.name, <Badge {...it} />]}
+          cells={(it) => [
+            <a data-row href={workerPath(region, workerOf(it.name))}>
+              {it.name}
+            </a>,
+            <Badge {...it} />,
+          ]}
         />
       ),
     };

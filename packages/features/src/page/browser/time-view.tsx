@@ -1,10 +1,12 @@
 /** A region's checkpoints: what can be restored, and at what cost? The page shows the command, and never runs it. */
+import { backlogText, isOfBackup } from "@patina/health";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { RestorePoint, RestorePoints, RestorePreview } from "../documents.js";
+import type { RegionOverview, RestorePoint, RestorePoints, RestorePreview } from "../documents.js";
 import { ago, clock, count, duration, size } from "../words.js";
 import { useAgeMs, usePolled } from "./data.js";
 import { Facts, Headline, Panel, Table, Waiting } from "./parts.js";
+import { regionFindings, type Tone, TONES } from "./tones.js";
 
 const MARKS = [
   ["10 s", 1e4],
@@ -15,7 +17,8 @@ const MARKS = [
   ["30 days", 2592e6],
 ] as const;
 
-export function TimeView({ region, isDown }: { region: string; isDown: boolean }): JSX.Element {
+export function TimeView({ region, overview }: { region: string; overview: RegionOverview | undefined }): JSX.Element {
+  const isDown = overview !== undefined && overview.failure !== null;
   const path = `/v1/regions/${encodeURIComponent(region)}/restore-points`;
   const polled = usePolled<RestorePoints>(path, 3000);
   const ageMs = useAgeMs(polled.atMs);
@@ -36,11 +39,16 @@ export function TimeView({ region, isDown }: { region: string; isDown: boolean }
     );
   }
   const chosen = picked ?? newest;
+  const fault = backupFault(overview);
   const proved = points.findLast(({ isProved }) => isProved);
   return (
     <>
-      <Headline tone={proved ? "good" : "idle"} title={`${region} has ${count(total, "checkpoint")}`}>
-        The newest was taken {ago(nowMs - newest.atMs)}, the oldest {ago(nowMs - oldest.atMs)}.{" "}
+      <Headline
+        tone={fault?.tone ?? (proved && !isDown ? "good" : "idle")}
+        title={`${region} has ${count(total, "checkpoint")}`}
+      >
+        <b>{fault?.text ?? backupText(overview)}</b> The newest was taken {ago(nowMs - newest.atMs)}, the oldest{" "}
+        {ago(nowMs - oldest.atMs)}.{" "}
         {proved ? `The full copy of ${clock(proved.atMs)} has passed a test restore.` : "No test restore has run yet."}{" "}
         {polled.error?.text}
       </Headline>
@@ -150,4 +158,18 @@ function Preview(
       </p>
     </Panel>
   );
+}
+
+/** What the region's loss would cost now. */
+function backupText(overview: RegionOverview | undefined): string {
+  const waitingMs = overview?.failure === null ? overview.report?.checkpoints?.waitingMs : undefined;
+  if (waitingMs === undefined) return "Whether later changes wait is unknown.";
+  return waitingMs === 0
+    ? "The backup is up to date."
+    : `Later ${backlogText(waitingMs)}, and would be lost with the region.`;
+}
+
+function backupFault(overview: RegionOverview | undefined): { tone: Tone; text: string } | undefined {
+  const finding = overview && regionFindings(overview).find(({ name }) => isOfBackup(name));
+  return finding && { tone: TONES[finding.severity], text: `${finding.title}. ${backupText(overview)}` };
 }

@@ -1,8 +1,8 @@
 /** The regions on a map. The list of regions says the same to screen readers. */
 import type { JSX } from "preact";
 import type { RegionOverview } from "../documents.js";
-import { standingOf, TONE_ORDER } from "../health.js";
 import { regionPath } from "./navigation.js";
+import { standingOf, TONE_ORDER } from "./tones.js";
 
 /** The latitudes at which land.svg is cut off. */
 const [NORTH, SOUTH] = [76, -56];

@@ -1,0 +1,93 @@
+/** How soon `patina status` and the page's first view answer while a tenth of 100,000 apps is down, and what they cost other answers. */
+import { setTimeout as delay } from "node:timers/promises";
+import { API } from "@patina/contract";
+import { Fleet, type Host, NO_CREDENTIALS, until, withoutTls } from "@patina/testkit";
+import { type Figure, figure, figureAlone } from "../report.js";
+import type { Suite } from "./suite.js";
+
+const ROUNDS = 5;
+const ROWS_PER_LOAD = 5000;
+const WITHIN_MS = 600_000;
+const GOAL = { of: "value", atMost: 2 } as const;
+/** Other answers are asked for at this pace, for this long. */
+const [ASK_EVERY_MS, ASK_FOR_MS] = [5, 10_000];
+
+export const hurtAppsSuite: Suite = async ({ isQuick }) => {
+  const apps = isQuick ? 10_000 : 100_000;
+  const settings = () => ({ ...NO_CREDENTIALS, "checkpoint.schedule": "off" });
+  return Fleet.with({ hosts: { global: 1, iad: 3 }, machines: 0, settings }, async (fleet) => {
+    const [router, staying, dying] = [fleet.host("global-1"), fleet.host("iad-1"), fleet.host("iad-3")];
+    const hurt = async () => (await router.client.call(API.listAppHealth, { query: { limit: 1 } })).hurt;
+    await load(dying, 0, apps / 10);
+    await load(staying, apps / 10, apps);
+    await until("the index has all apps", async () => (await router.metric("patina_map_apps")) === apps, WITHIN_MS);
+    await fleet.untilEqual("iad", WITHIN_MS);
+    await until("all apps are counted", async () => (await hurt()).uncounted.length === 0, WITHIN_MS);
+    await dying.kill();
+    await until("the region notices", async () => (await staying.metric("patina_members", '"dead"')) === 1, WITHIN_MS);
+    const counted = await timed(async () =>
+      until("all are named", async () => (await hurt()).down.count === apps / 10, WITHIN_MS),
+    );
+    await until("all apps are counted", async () => (await hurt()).uncounted.length === 0, WITHIN_MS);
+    const api = withoutTls(router.api);
+    const firstView = async () =>
+      Promise.all(
+        ["overview", "overview/apps?limit=24"].map(async (path) => (await fetch(`${api}/v1/${path}`)).text()),
+      );
+    const [status, page]: [number[], number[]] = [[], []];
+    for (let round = 0; round < ROUNDS; round++) {
+      // The router shares a count for a second, and each round shall pay for its own.
+      await delay(1100);
+      status.push(await timed(async () => fleet.patina("status")));
+      await delay(1100);
+      page.push(await timed(firstView));
+    }
+    return [
+      figure({ name: `a worker counts as dead → its ${apps / 10} apps are named`, unit: "s", values: [counted] }),
+      figureAlone({ name: `patina status, ${apps} apps`, unit: "s", values: status }, GOAL),
+      figureAlone({ name: "the data of the page's first view", unit: "s", values: page }, GOAL),
+      ...(await otherAnswers([router, staying], `app-${apps - 1}`, firstView)),
+    ];
+  });
+};
+
+async function load(worker: Host, from: number, to: number): Promise<void> {
+  for (let first = from; first < to; first += ROWS_PER_LOAD) {
+    const lines = Array.from({ length: Math.min(ROWS_PER_LOAD, to - first) }, (_, n) =>
+      JSON.stringify({
+        id: `m-${first + n}`,
+        app: `app-${first + n}`,
+        worker: worker.name,
+        state: "started",
+        address: "10.0.0.1:80",
+      }),
+    );
+    await worker.client.load("machines", Buffer.from(lines.join("\n")));
+  }
+}
+
+/** In seconds. */
+async function timed(work: () => Promise<unknown>): Promise<number> {
+  const beganMs = performance.now();
+  await work();
+  return (performance.now() - beganMs) / 1000;
+}
+
+async function otherAnswers(hosts: readonly Host[], app: string, firstView: () => Promise<unknown>): Promise<Figure[]> {
+  const slowestOf = async ({ api }: Host): Promise<number> => {
+    const times: number[] = [];
+    for (const endMs = performance.now() + ASK_FOR_MS; performance.now() < endMs; await delay(ASK_EVERY_MS))
+      times.push(1000 * (await timed(async () => (await fetch(`${withoutTls(api)}/v1/apps/${app}/endpoints`)).text())));
+    return times.sort((a, b) => a - b)[Math.floor(times.length * 0.99)] ?? NaN;
+  };
+  const quiet = await Promise.all(hosts.map(slowestOf));
+  const watching = (async (): Promise<void> => {
+    for (const endMs = performance.now() + ASK_FOR_MS; performance.now() < endMs; await delay(1000)) await firstView();
+  })();
+  const [watched] = await Promise.all([Promise.all(hosts.map(slowestOf)), watching]);
+  return hosts.flatMap(({ name }, at) => {
+    const versus = { name: `p99 of /endpoints at ${name}`, unit: "ms", values: quiet.slice(at, at + 1) };
+    const beside = { name: "the same while the page is open", unit: "ms", values: watched.slice(at, at + 1) };
+    return [figure(versus), figure(beside, { versus, better: "less" })];
+  });
+}

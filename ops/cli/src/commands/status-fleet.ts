@@ -1,0 +1,74 @@
+/** Gathers the facts about a whole fleet for `patina status`. */
+import { setTimeout as delay } from "node:timers/promises";
+import { PatinaClient } from "@patina/api/client";
+import { type Answer, API } from "@patina/contract";
+import { type ClusterFacts, type HurtApps, tallyOf } from "@patina/health";
+import { entranceOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
+import { readinessOf } from "./status-agents.js";
+import { lookAtCluster, type Seen } from "./status-cluster.js";
+import { hearsayAt, lookThrough } from "./status-through.js";
+
+type Regions = Answer<typeof API.listRegions>;
+
+const TIMEOUT_MS = 3000;
+/** A region that has just started gets the time of one heartbeat, in so many looks. */
+const HEARTBEAT_LOOKS_MAX = 12;
+const LOOK_EVERY_MS = 500;
+/** So many agents of a cluster are asked for its hurt apps, one after the other. */
+const ASKED_MAX = 3;
+
+export async function lookAtFleet(fleet: Fleet): Promise<{ seen: Seen[]; hurt: HurtApps | undefined }> {
+  const entrance = entranceOf(fleet);
+  const hearsay = entrance && hearsayAt(entrance);
+  const lookAt = async ([cluster, agents]: [string, readonly FleetAgent[]]): Promise<Seen> => {
+    const states = await mapLimited(agents, readinessOf);
+    return hearsay === undefined ? lookAtCluster(fleet, cluster, states) : lookThrough(fleet, cluster, states, hearsay);
+  };
+  const routers = lookAt([GLOBAL_CLUSTER, fleet.global]);
+  const [regions, hurt] = await Promise.all([
+    Promise.all(Object.entries(fleet.regions).map(lookAt)),
+    routers.then(async ({ up }) =>
+      firstAnswer(up, async (it) => it.callIfThere(API.listAppHealth, { query: { limit: 1 } })),
+    ),
+  ]);
+  const unheard = await unheardRegions((await routers).up, regions);
+  const completed = regions.map(async (it): Promise<Seen> => {
+    const { cluster, unheardMs = unheard.get(cluster) } = it.facts;
+    return { ...it, facts: { ...it.facts, unheardMs, hurt: hurt === undefined ? await ownHurtOf(it) : undefined } };
+  });
+  return { seen: [...(await Promise.all(completed)), await routers], hurt: hurt?.hurt };
+}
+
+/** Without a router, each region still knows its own hurt apps. */
+async function ownHurtOf({ up, facts }: Seen): Promise<ClusterFacts["hurt"]> {
+  if (up.length === 0 || facts.refusal !== undefined) return undefined;
+  const { byCause = {}, isWhole = false } =
+    (await firstAnswer(up, async (it) => it.callIfThere(API.listHurtApps))) ?? {};
+  return { ...tallyOf(facts.cluster, byCause), isWhole };
+}
+
+/** An agent of 0.3.0 has no answer. One that fails is reported by itself. */
+async function firstAnswer<T>(
+  agents: readonly FleetAgent[],
+  ask: (client: PatinaClient) => Promise<T | undefined>,
+): Promise<T | undefined> {
+  for (const { api } of agents.slice(0, ASKED_MAX)) {
+    const answer = await ask(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch(() => undefined);
+    if (answer !== undefined) return answer;
+  }
+  return undefined;
+}
+
+/** By region, the age of an overdue heartbeat, for regions that run. The index then lacks their new apps. */
+async function unheardRegions(routers: readonly FleetAgent[], seen: readonly Seen[]): Promise<Map<string, number>> {
+  const running = new Set(seen.flatMap(({ figures }) => (figures.ready > 0 ? figures.cluster : [])));
+  const ask = async ({ api }: FleetAgent): Promise<Regions> =>
+    new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.listRegions);
+  for (let look = 1; ; look++) {
+    const { regions } = await Promise.any(routers.map(ask)).catch((): Regions => ({ regions: [] }));
+    const silent = regions.filter(({ region, grade }) => grade !== "fresh" && running.has(region));
+    if (silent.length === 0 || look === HEARTBEAT_LOOKS_MAX)
+      return new Map(silent.map(({ region, ageMs }) => [region, ageMs]));
+    await delay(LOOK_EVERY_MS);
+  }
+}

@@ -1,0 +1,200 @@
+/**
+ * Four incidents, as somebody on call meets them: on the page's first screen in Chromium, in `patina status` with and without a tunnel, and
+ * in the metrics. With PATINA_SCREENSHOTS=DIR it also saves what the browser shows.
+ */
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { needs } from "@patina/base/testing";
+import { type Finding, severityOf, type FindingName } from "@patina/health";
+import {
+  expectWithin,
+  type Fleet,
+  type Host,
+  outputOf,
+  PATINA,
+  startBrowser,
+  until,
+  withoutTls,
+} from "@patina/testkit";
+import type { Browser, Page } from "playwright-core";
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { tunnelTo } from "../testing/tunnels.js";
+
+const SOON = { timeout: 90_000, interval: 500 };
+const SHOWN_WITHIN_MS = 20_000;
+const PICTURES = process.env["PATINA_SCREENSHOTS"];
+/** The text of everything that lies wholly within the window. */
+const FIRST_SCREEN = `[...document.querySelectorAll("main h1, main .headline p, main td")]
+  .filter((it) => it.getBoundingClientRect().bottom <= innerHeight).map((it) => it.innerText).join("\\n")`;
+
+let fleet: Fleet;
+let browser: Browser;
+let page: Page;
+let laptop: Host;
+let tunnel: Awaited<ReturnType<typeof tunnelTo>>;
+
+async function open(path: string, width = 1280): Promise<void> {
+  await page.setViewportSize({ width, height: 800 });
+  await page.goto(`${withoutTls(fleet.host("global-1").api)}/ui/${path}`);
+}
+
+async function expectScreen(name: string, wanted: RegExp, withinMs = SOON.timeout): Promise<void> {
+  let shown = "";
+  const isShown = async (): Promise<boolean> => wanted.test((shown = await page.evaluate<string>(FIRST_SCREEN)));
+  expectWithin(withinMs, await until(() => `the first screen has ${wanted}: ${shown}`, isShown, SOON.timeout));
+  if (PICTURES !== undefined) await page.screenshot({ path: join(PICTURES, `${name}.png`), fullPage: true });
+}
+
+/** Both ways of the command give these findings first, and one agent's metric has the cause with the same severity. */
+async function expectStatus(names: readonly FindingName[], at: string, status: number): Promise<void> {
+  const { PATINA_IDENTITY, XDG_CONFIG_HOME } = fleet.env;
+  const args = ["status", "-o", "json"];
+  const direct = async () => fleet.patina(...args);
+  const through = async () =>
+    laptop.run([process.execPath, PATINA, ...args], { PATINA_ADDR: tunnel.url, PATINA_IDENTITY, XDG_CONFIG_HOME });
+  const wanted = names.map((name) => `${name} ${severityOf(name)}`).sort();
+  for (const run of [direct, through]) {
+    const look = async () => {
+      const ran = await run();
+      const findings = (JSON.parse(ran.stdout) as { findings: Finding[] }[]).flatMap((it) => it.findings);
+      const found = findings.filter((it) => it.name !== "unreached-agents");
+      // All clusters share the store, so each that has changes reports it.
+      const lines = found.filter(({ name, cluster }) => name !== "failing-checkpoints" || cluster === "iad");
+      return [ran.status, lines.map(({ name, severity }) => `${name} ${severity}`).sort()];
+    };
+    await expect.poll(look, SOON).toEqual([status, wanted]);
+  }
+  const cause = names.at(-1) ?? "unnamed";
+  const metric = async () =>
+    fleet.host(at).metric("patina_conditions", `finding="${cause}",severity="${severityOf(cause)}"`);
+  await expect.poll(metric, SOON).toBeGreaterThan(0);
+}
+
+/** Every write begins in this folder. A file in its place stops root too, unlike a folder's mode. */
+function allowWrites(isAllowed: boolean): void {
+  const path = join(fileURLToPath(fleet.checkpoints), ".tmp");
+  rmSync(path, { recursive: true, force: true });
+  if (isAllowed) mkdirSync(path);
+  else writeFileSync(path, "");
+}
+
+describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
+  beforeAll(async () => {
+    fleet = await startQuietFleet({ global: 1, iad: 3, syd: 2 }, { ...SCHEDULED, "api.anonymous": "read" });
+    const on = (app: string, ...names: string[]) => names.map((name) => ({ app, worker: fleet.host(name) }));
+    await fleet.machines.start([
+      ...on("vision", "iad-2"),
+      ...on("shop", "iad-2", "syd-1"),
+      ...on("mail", "syd-2"),
+      ...on("web", "iad-1", "iad-2"),
+    ]);
+    await fleet
+      .client("iad-2")
+      .transact(["INSERT INTO machines (id, app, state) VALUES ('idle', 'scaled-to-zero', 'stopped')"]);
+    await untilConsistent(fleet, SOON.timeout);
+    tunnel = await tunnelTo(fleet.host("global-1"));
+    laptop = fleet.blankHost("syd");
+    await fleet.cutOff([laptop]);
+    browser = await startBrowser();
+    page = await browser.newPage();
+    await open("");
+  }, 300_000);
+
+  afterEach(async () => {
+    await open("");
+    await expectScreen("healthy", /Everything is healthy/);
+  }, 2 * SOON.timeout);
+
+  afterAll(async () => {
+    tunnel.close();
+    await browser.close();
+    await fleet.stop();
+  }, 60_000);
+
+  test("a drain leaves an app without endpoints, and fires no released alert", async () => {
+    await outputOf(fleet.patina("workers", "drain", "iad-2"));
+    await expectScreen(
+      "drain",
+      /1 app is down[^]*vision[^]*shop[^]*iad-2 in iad reports a drain[^]*patina workers resume iad-2/,
+      SHOWN_WITHIN_MS,
+    );
+    await expectStatus(["down-apps", "degraded-apps", "drained"], "iad-2", 0);
+    for (const host of fleet.hosts("iad")) {
+      expect(await host.client.text("/metrics")).not.toMatch(
+        /^patina_findings.*level="(problem|warning)"|^patina_failing_apps [1-9]/m,
+      );
+    }
+    expect(await outputOf(fleet.patina("apps", "list"))).toMatch(
+      /vision +iad +down: in iad, the worker is drained\nshop .*degraded[^]*mail .*healthy\nscaled-to-zero .*standby/,
+    );
+    expect(await outputOf(fleet.patina("apps", "list", "--health", "down"))).not.toContain("shop");
+    await open("apps/vision");
+    await expectScreen("app-down", /vision is down[^]*Proxies get 0 endpoints/);
+    await open("apps/shop", 375);
+    await expectScreen("app-phone", /shop is down in iad, and runs in syd/);
+    await expect.poll(async () => page.innerText("main"), SOON).toMatch(/iad\s+syd 100 %/);
+    await outputOf(fleet.patina("workers", "resume", "iad-2"));
+  });
+
+  test("a worker dies", async () => {
+    await fleet.host("iad-2").kill();
+    const isNoticed = async () => (await fleet.host("iad-1").metric("patina_members", '"dead"')) === 1;
+    await until("the region notices", isNoticed, SOON.timeout);
+    await expectScreen(
+      "dead-worker",
+      /1 app is down[^]*vision[^]*shop[^]*iad-2 in iad does not answer[^]*patina workers remove iad-2/,
+      SHOWN_WITHIN_MS,
+    );
+    await expectStatus(["down-apps", "degraded-apps", "silent-agent"], "iad-1", 7);
+    await page.fill("#search", "AD-2");
+    await page.click("main a >> text=iad-2");
+    await expectScreen("worker", /iad-2 in iad does not answer[^]*vision[^]*the worker is silent/);
+    await fleet.host("iad-2").start();
+    await expectScreen("worker-up", /iad-2 is up\nIts agent has no warning/);
+    await expect.poll(async () => page.innerText("main"), SOON).toMatch(/For\s+\d+ s[^]*3 of 3[^]*Version\s+\d+\.\d+/);
+  });
+
+  test("a region is lost", async () => {
+    for (const host of ["syd-1", "syd-2"]) fleet.host(host).freeze();
+    await expectScreen(
+      "lost-region",
+      /1 app is down[^]*mail[^]*shop[^]*syd does not answer[^]*patina checkpoint info/,
+      SHOWN_WITHIN_MS,
+    );
+    expect(await page.innerText("main")).toMatch(/Workers running\s+3 of 5[^]*last known: 2 of 2/);
+    await expectStatus(["down-apps", "degraded-apps", "lost-region"], "global-1", 7);
+    for (const host of ["syd-1", "syd-2"]) fleet.host(host).thaw();
+  });
+
+  test("the store refuses writes", async () => {
+    // A first test restore would fail too, since it records its result in the store.
+    const isTested = async () =>
+      (await fleet.patina("checkpoint", "info", "-o", "json")).stdout.match(/"verified": "/g)?.length === 3;
+    await until("every cluster's backup is tested", isTested, SOON.timeout);
+    allowWrites(false);
+    try {
+      await fleet.machines.spread("late", 3, [fleet.host("iad-1")]);
+      await until(
+        "an agent notices",
+        () => fleet.hosts("iad").some((it) => it.log().includes("cannot take a checkpoint")),
+        SOON.timeout,
+      );
+      await expectScreen(
+        "store",
+        /in iad ha(s|ve) failed to take a checkpoint[^]*patina checkpoint doctor/,
+        SHOWN_WITHIN_MS,
+      );
+      expect(await outputOf(fleet.patina("checkpoint", "info", "--region", "iad"))).toMatch(
+        /iad +changes wait for \d+ s/,
+      );
+      await expectStatus(["failing-checkpoints"], "iad-1", 7);
+      await open("regions/iad/time");
+      await expectScreen("store-time", /cannot take checkpoints. Later changes wait for \d+ s/);
+    } finally {
+      allowWrites(true);
+    }
+    await expect.poll(async () => (await fleet.patina("status")).stdout, SOON).toMatch(/iad .*up to date/);
+  });
+});

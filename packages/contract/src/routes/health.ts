@@ -1,0 +1,102 @@
+/** Routes that tell which apps are hurt, and how a single worker is. */
+import { HOST_STATES, type HostState } from "@patina/endpoints";
+import { APP_STATES } from "@patina/health";
+import { z } from "zod";
+import { flag, oneOf, text, whole } from "../parameters.js";
+import { declare } from "../route.js";
+import { named } from "../schema.js";
+import { hurtApps, severity } from "../shapes/health.js";
+import { strings } from "../shapes/values.js";
+
+/** A region names so many of its hurt apps. Beyond that, counts say "at least". */
+export const HURT_APPS_MAX = 20_000;
+export const HEALTH_PAGE_MAX = 1000;
+
+const workerReport = named("WorkerReport", () => {
+  const host = z.object({
+    node: z.string(),
+    state: z.enum(Object.keys(HOST_STATES) as HostState[]),
+    forMs: z.number().nullable().describe("For how long its agent has run, or has been missed."),
+    api: z.string().nullable(),
+    version: z.string().nullable().describe("Null if its agent does not answer."),
+  });
+  const machine = z.object({
+    id: z.string(),
+    app: z.string(),
+    address: z.string(),
+    standing: z.string().describe("`passing`, `idle`, or the cause for which it gets no traffic."),
+  });
+  return z.object({
+    region: z.string(),
+    worker: z.string(),
+    hosts: z.array(host).describe("Every host that has had this name, the running one first."),
+    reasons: strings().describe("Why its agent is not ready."),
+    findings: z.array(z.object({ name: z.string(), severity: severity(), text: z.string() })),
+    machines: z.array(machine),
+    leftOut: z.int().describe("Further machines."),
+  });
+});
+
+export const healthRoutes = declare({
+  listAppHealth: {
+    at: "GET /v1/overview/apps",
+    summary: "Lists the indexed apps with their health, the worst first, in pages.",
+    right: "discover",
+    query: {
+      health: oneOf("Only apps that are down, or also those that another region serves.", "down", "hurt"),
+      contains: text("Only names with this text, in any case."),
+      app: text("Only this app."),
+      order: oneOf("`name` does not put the worst first.", "health", "name"),
+      limit: whole("Apps of a page.", 1, HEALTH_PAGE_MAX),
+      after: text("The last app of the page before."),
+    },
+    answer: named("AppHealth", () => {
+      const cause = z.string().optional().describe("Why no machine passes there.");
+      const regions = z.array(z.object({ region: z.string(), class: z.string(), cause }));
+      return z.object({
+        total: z.int(),
+        hurt: hurtApps(),
+        apps: z.array(z.object({ app: z.string(), health: z.enum(APP_STATES), regions })),
+        next: z.string().nullable(),
+      });
+    }),
+  },
+  listHurtApps: {
+    at: "GET /v1/overview/hurt-apps",
+    summary: "Lists this region's apps that should run, and have no passing machine.",
+    right: "read",
+    guestsAt: "regional",
+    query: { own: flag("Counts at this agent, and does not ask the one in charge.") },
+    answer: named("RegionHurtApps", () =>
+      z.object({
+        byCause: z.record(z.string(), strings()).describe(`Up to ${HURT_APPS_MAX} apps in all.`),
+        isWhole: z.boolean().describe("False beyond that limit, and while the agent is still counting."),
+      }),
+    ),
+  },
+  findWorkers: {
+    at: "GET /v1/overview/workers",
+    summary: "Finds workers of all regions by a part of their name.",
+    right: "read",
+    query: { contains: text("In any case.") },
+    answer: named("FoundWorkers", () =>
+      z.object({
+        workers: z.array(z.object({ region: z.string(), worker: z.string(), state: z.string() })),
+        missing: strings().describe("Regions that have not answered."),
+      }),
+    ),
+  },
+  getWorkerReport: {
+    at: "GET /v1/overview/workers/:name",
+    summary: "Shows a worker's hosts, findings and machines.",
+    right: "read",
+    guestsAt: "regional",
+    answer: workerReport,
+  },
+  getWorkerOverview: {
+    at: "GET /v1/regions/:region/workers/:name",
+    summary: "Shows the hosts, findings and machines of a region's worker.",
+    right: "read",
+    answer: workerReport,
+  },
+});

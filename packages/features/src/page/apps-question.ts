@@ -1,0 +1,21 @@
+/** Reads the parameters of `GET /v1/overview/apps`. */
+import { AppError } from "@patina/base";
+import { HEALTH_PAGE_MAX } from "@patina/contract";
+import type { AppsQuestion } from "./fleet-apps.js";
+
+/** Throws `bad-request`. */
+export function appsQuestionOf(query: Readonly<Record<string, string | undefined>>): AppsQuestion {
+  const { health, order = "health", contains = "", after = "", app } = query;
+  const limit = Number(query["limit"] ?? HEALTH_PAGE_MAX);
+  if (health !== undefined && health !== "down" && health !== "hurt") throw refused("health", health, "down or hurt");
+  if (order !== "health" && order !== "name") throw refused("order", order, "health or name");
+  if (!Number.isSafeInteger(limit) || limit < 1 || limit > HEALTH_PAGE_MAX)
+    throw refused("limit", query["limit"] ?? "", `a number from 1 to ${HEALTH_PAGE_MAX}`);
+  return { health, contains: contains.toLowerCase(), app, isByName: order === "name", limit, after };
+}
+
+function refused(name: string, value: string, wanted: string): AppError {
+  return new AppError("bad-request", `${name}=${value} is not ${wanted}`, {
+    hint: `Give ${name} as ${wanted}, or leave it out.`,
+  });
+}

@@ -1,0 +1,41 @@
+/** The colours and words for states. How severe a state is comes from the judge. */
+import { type AppState, factsOfRegion, type Finding, judgeFleet, severityOf, type Severity } from "@patina/health";
+import type { ClusterReport, RegionOverview, WorkerState } from "../documents.js";
+
+export type Tone = "good" | "warn" | "bad" | "idle";
+export const TONE_ORDER: readonly Tone[] = ["bad", "warn", "good", "idle"];
+
+export const TONES: Readonly<Record<Severity, Tone>> = { problem: "bad", warning: "warn", note: "warn" };
+
+export const APP_TONES: Readonly<Record<AppState, Tone>> = {
+  down: "bad",
+  degraded: "warn",
+  unknown: "idle",
+  healthy: "good",
+  standby: "idle",
+};
+
+/** The worst first. */
+export const WORKER_STATES: Readonly<Record<WorkerState, { tone: Tone; word: string }>> = {
+  dead: { tone: TONES[severityOf("silent-agent")], word: "down" },
+  stopped: { tone: TONES[severityOf("silent-agent")], word: "stopped" },
+  differs: { tone: TONES[severityOf("differing-copies")], word: "differing" },
+  behind: { tone: TONES[severityOf("unready-agent")], word: "not ready" },
+  suspect: { tone: "idle", word: "slow to answer" },
+  alive: { tone: "good", word: "running" },
+};
+
+export function workerCount(report: ClusterReport | null): number {
+  return Object.values(report?.workers ?? {}).reduce((sum, some) => sum + some, 0);
+}
+
+export function regionFindings(region: RegionOverview): Finding[] {
+  return judgeFleet({ clusters: [factsOfRegion(region)] });
+}
+
+/** A region is called healthy only once it has answered. */
+export function standingOf(region: RegionOverview): { readonly tone: Tone; readonly word: string } {
+  const [worst] = regionFindings(region);
+  if (worst !== undefined) return { tone: TONES[worst.severity], word: worst.name.replaceAll("-", " ") };
+  return region.report === null ? { tone: "idle", word: "asking" } : { tone: "good", word: "healthy" };
+}

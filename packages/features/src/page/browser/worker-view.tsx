@@ -1,0 +1,121 @@
+/** A worker: is it well, since when, and which machines does it run? */
+import { causeText, factsOfRegion, judgeFleet, workerOf } from "@patina/health";
+import type { JSX } from "preact";
+import type { FoundWorkers, RegionOverview, WorkerReport, WorkerState } from "../documents.js";
+import { count, duration, number } from "../words.js";
+import { usePolled } from "./data.js";
+import { appPath, workerPath } from "./navigation.js";
+import { Badge, Facts, Headline, Panel, Share, Table, Waiting } from "./parts.js";
+import { type Tone, TONE_ORDER, WORKER_STATES } from "./tones.js";
+import { Verdict } from "./verdict.js";
+
+const EVERY_MS = 2000;
+
+export function WorkerView({ region, worker }: { region: RegionOverview; worker: string }): JSX.Element {
+  const polled = usePolled<WorkerReport>(
+    `/v1/regions/${encodeURIComponent(region.region)}/workers/${encodeURIComponent(worker)}`,
+    EVERY_MS,
+  );
+  const here = workerPath(region.region, worker);
+  const facts = factsOfRegion(region);
+  if (region.failure !== null) return <Verdict findings={judgeFleet({ clusters: [facts] })} here={here} />;
+  if (polled.data === undefined) return <Waiting {...polled} />;
+  const { hosts, reasons, findings: reported, machines, leftOut } = polled.data;
+  const [host] = hosts;
+  const absent = facts.agents.filter(
+    ({ name, state }) => workerOf(name) === worker && (state === "silent" || state === "stopped"),
+  );
+  const own = { name: worker, state: reasons.length > 0 ? "unready" : "running", reasons, reported } as const;
+  const findings = judgeFleet({ clusters: [{ cluster: region.region, agents: [...absent, own] }] });
+  const passing = machines.filter(({ standing }) => standing === "passing").length;
+  const meant = machines.filter(({ standing }) => standing !== "idle").length;
+  return (
+    <>
+      {findings.length > 0 ? (
+        <Verdict findings={findings} here={here} />
+      ) : (
+        <Headline
+          tone={host?.state === "up" ? "good" : "idle"}
+          title={`${worker} ${host === undefined ? "has no agent" : `is ${host.state}`}`}
+        >
+          {polled.error?.text ?? (host?.version ? "Its agent has no warning." : "No agent tells its findings.")}
+        </Headline>
+      )}
+      <div class="panel">
+        <Facts
+          kind="figures"
+          facts={[
+            ["State", host?.state ?? "no agent"],
+            ["For", durationOf(host)],
+            ["Machines passing", <Share part={passing} whole={meant} />],
+            ["Version", host?.version ?? "unknown"],
+          ]}
+        />
+      </div>
+      <Panel title="Hosts" aside="all that have had this name">
+        <Table
+          label="Hosts"
+          head={["Address", "Node", "State", "For"]}
+          rows={hosts}
+          cells={(it) => [
+            <code>{it.api ?? "unknown"}</code>,
+            <code>{it.node.slice(0, 8)}</code>,
+            it.state,
+            durationOf(it),
+          ]}
+        />
+      </Panel>
+      <Machines machines={machines} leftOut={leftOut} />
+    </>
+  );
+}
+
+function durationOf(host: WorkerReport["hosts"][number] | undefined): string {
+  return host === undefined || host.forMs === null ? "unknown" : duration(host.forMs);
+}
+
+function Machines({ machines, leftOut }: Pick<WorkerReport, "machines" | "leftOut">): JSX.Element {
+  const toneOf = (standing: string): Tone => (standing === "passing" ? "good" : standing === "idle" ? "idle" : "bad");
+  const rank = ({ standing }: WorkerReport["machines"][number]): number => TONE_ORDER.indexOf(toneOf(standing));
+  return (
+    <Panel title="Machines" aside={`${count(machines.length + leftOut, "machine")}, the worst first`}>
+      <Table
+        label="Machines"
+        head={["App", "Machine", "Address", "State"]}
+        rows={machines.toSorted((a, b) => rank(a) - rank(b) || a.app.localeCompare(b.app))}
+        cells={({ id, app, address, standing }) => [
+          <a data-row href={appPath(app)}>
+            {app}
+          </a>,
+          id,
+          <code>{address}</code>,
+          <span class="reason">
+            <Badge tone={toneOf(standing)} word={standing === "idle" ? "not started" : causeText(standing)} />
+          </span>,
+        ]}
+      />
+      {leftOut > 0 && <p class="note">{number(leftOut)} more are not shown.</p>}
+    </Panel>
+  );
+}
+
+/** Shows nothing unless a worker's name has the text. */
+export function FoundWorkerList({ text }: { text: string }): JSX.Element | null {
+  const { data } = usePolled<FoundWorkers>(`/v1/overview/workers?contains=${encodeURIComponent(text)}`, 3 * EVERY_MS);
+  if (data === undefined || data.workers.length === 0) return null;
+  return (
+    <Panel title="Workers" aside={data.missing.length > 0 && `without ${data.missing.join(", ")}`}>
+      <ul class="apps">
+        {data.workers.map(({ region, worker, state }) => (
+          <li key={`${region} ${worker}`}>
+            <a data-row href={workerPath(region, workerOf(worker))}>
+              {worker}
+            </a>
+            <span class="chip">{region}</span>
+            <Badge {...WORKER_STATES[state as WorkerState]} />
+          </li>
+        ))}
+      </ul>
+    </Panel>
+  );
+}

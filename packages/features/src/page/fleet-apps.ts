@@ -1,0 +1,230 @@
+/**
+ * Finds the fleet's hurt apps when somebody asks. Each region lists its own, and the index tells whether another region serves them.
+ * Nothing is written to the index, and no app is followed.
+ */
+import { setImmediate } from "node:timers/promises";
+import { API, type GivenAnswer, HURT_APPS_MAX } from "@patina/contract";
+import { type AppPlace, type AppState, appStateOf, AppTally, type HurtApps } from "@patina/health";
+import type { Rib } from "@patina/placement";
+import { LRUCache } from "lru-cache";
+import type { RegionRequests } from "../context.js";
+import type { RegionHurtApps } from "./documents.js";
+import { Latest } from "./latest.js";
+
+type Page = GivenAnswer<typeof API.listAppHealth>;
+
+export interface AppsQuestion {
+  readonly health: "down" | "hurt" | undefined;
+  /** In lower case. */
+  readonly contains: string;
+  readonly app: string | undefined;
+  readonly isByName: boolean;
+  readonly limit: number;
+  readonly after: string;
+}
+
+export interface FleetAppsParts {
+  readonly rib: Rib;
+  /** Those that have published. */
+  readonly regions: () => readonly string[];
+  readonly agents: RegionRequests;
+  /** Whether the region does not answer. */
+  readonly isSilent: (region: string) => Promise<boolean>;
+  readonly isIndexLoaded: () => boolean;
+}
+
+interface Counted {
+  readonly hurt: HurtApps;
+  /** By region and app. */
+  readonly causes: ReadonlyMap<string, ReadonlyMap<string, string>>;
+  /** Both in the order of names. */
+  readonly down: readonly string[];
+  readonly degraded: readonly string[];
+}
+
+const EVERY_MS = 1000;
+/** A slower region counts with its last answer, if that is recent enough, and otherwise as uncounted. */
+const REGION_PATIENCE_MS = 1300;
+const RECENT_MS = 10_000;
+/** So many apps are handled between two other answers. */
+const APPS_PER_TURN = 500;
+/** The walk for the apps of silent regions ends after so many names of the index. */
+const WALKED_MAX = 500_000;
+/** A silent region's part of the index hardly changes. */
+const WALK_KEPT_MS = 10_000;
+const REGIONS_MAX = 1000;
+
+export class FleetApps {
+  readonly #parts: FleetAppsParts;
+  readonly #counted = new Latest(async () => this.#count(), EVERY_MS);
+  readonly #answers = new LRUCache<string, Latest<RegionHurtApps | undefined>>({ max: REGIONS_MAX });
+  readonly #walks = new LRUCache<string, Promise<Map<string, RegionHurtApps>>>({ max: 1, ttl: WALK_KEPT_MS });
+
+  constructor(parts: FleetAppsParts) {
+    this.#parts = parts;
+  }
+
+  /** A page that asks every second takes a recent count after `patienceMs`. */
+  async hurt(patienceMs: number): Promise<HurtApps> {
+    return (await this.#recent(patienceMs)).hurt;
+  }
+
+  async page(question: AppsQuestion): Promise<Page> {
+    const counted = await this.#recent(RECENT_MS);
+    const { limit, app: only } = question;
+    const names = only === undefined ? await this.#namesFor(question, counted) : [only];
+    const apps = names.slice(0, limit).map((app) => {
+      const regions = this.#placesOf(app, counted.causes);
+      return { app, health: appStateOf(regions, counted.hurt.uncounted), regions };
+    });
+    const next = names.length > limit ? (apps.at(-1)?.app ?? null) : null;
+    return {
+      total: this.#parts.rib.fib.size,
+      hurt: counted.hurt,
+      apps: apps.filter(({ regions }) => regions.length > 0),
+      next,
+    };
+  }
+
+  async #recent(patienceMs: number): Promise<Counted> {
+    await this.#counted.refresh(this.#counted.ageMs < RECENT_MS ? patienceMs : RECENT_MS);
+    const { last, failure } = this.#counted;
+    if (last !== undefined && failure === null) return last.value;
+    const none = new AppTally().apps;
+    return {
+      hurt: { down: none, degraded: none, uncounted: this.#parts.regions() },
+      causes: new Map(),
+      down: [],
+      degraded: [],
+    };
+  }
+
+  /** One more than the limit, if there are so many. */
+  async #namesFor(
+    { health, contains, isByName, limit, after }: AppsQuestion,
+    { down, degraded }: Counted,
+  ): Promise<string[]> {
+    const hurt = health === "down" ? down : [...down, ...degraded];
+    const isWanted = (app: string): boolean => app.toLowerCase().includes(contains);
+    if (health !== undefined && isByName)
+      return hurt
+        .filter((app) => app > after && isWanted(app))
+        .sort()
+        .slice(0, limit + 1);
+    const first = isByName ? [] : hurt;
+    const at = first.indexOf(after);
+    // An app that has recovered since the page before stands among the others now.
+    const rest =
+      after === "" || at >= 0 ? first.slice(at + 1) : health === undefined ? [] : first.filter((app) => app > after);
+    const names = rest.filter(isWanted).slice(0, limit + 1);
+    if (health !== undefined) return names;
+    const listed = new Set(first);
+    for await (const some of this.#indexAfter(at >= 0 ? "" : after)) {
+      if (names.length > limit) break;
+      names.push(...some.filter((app) => !listed.has(app) && isWanted(app)));
+    }
+    return names.slice(0, limit + 1);
+  }
+
+  async *#indexAfter(after: string): AsyncGenerator<readonly string[]> {
+    for (let last: string | undefined = after; last !== undefined; await setImmediate()) {
+      const names = this.#parts.rib.fib.appsAfter(last, APPS_PER_TURN);
+      yield names;
+      last = names.at(-1);
+    }
+  }
+
+  async #count(): Promise<Counted> {
+    const lists = await this.#lists();
+    const uncounted = [...lists].flatMap(([region, list]) =>
+      list?.isWhole === true && this.#parts.isIndexLoaded() ? [] : region,
+    );
+    const causes = new Map<string, Map<string, string>>();
+    const names = new Set<string>();
+    for (const [region, list] of lists) {
+      const own = new Map<string, string>();
+      for (const [cause, apps] of Object.entries(list?.byCause ?? {})) {
+        await inTurns(apps, (app) => {
+          own.set(app, cause);
+          names.add(app);
+        });
+      }
+      if (own.size > 0) causes.set(region, own);
+    }
+    const kindOf = () => ({ tally: new AppTally(), names: [] as string[] });
+    const [down, degraded] = [kindOf(), kindOf()];
+    const kinds: Partial<Record<AppState, typeof down>> = { down, degraded };
+    await inTurns([...names].sort(), (app) => {
+      const places = this.#placesOf(app, causes);
+      const kind = kinds[appStateOf(places, uncounted)];
+      kind?.tally.add(app, places);
+      kind?.names.push(app);
+    });
+    const hurt = { down: down.tally.apps, degraded: degraded.tally.apps, uncounted };
+    return { hurt, causes, down: down.names, degraded: degraded.names };
+  }
+
+  /** By region. Undefined for one that has not said. */
+  async #lists(): Promise<Map<string, RegionHurtApps | undefined>> {
+    const { regions, agents, isSilent } = this.#parts;
+    const silent: string[] = [];
+    const asked = regions().map(async (region) => {
+      const ask = async () =>
+        agents.ask(
+          region,
+          async (client) => client.callIfThere(API.listHurtApps),
+          (it) => it !== undefined,
+        );
+      const answer = this.#answers.get(region) ?? new Latest(ask, EVERY_MS);
+      this.#answers.set(region, answer);
+      const answered = answer.refresh(REGION_PATIENCE_MS);
+      if (await isSilent(region)) silent.push(region);
+      else await answered;
+      return [region, answer.ageMs < RECENT_MS ? answer.last?.value : undefined] as const;
+    });
+    const lists = await Promise.all(asked);
+    if (silent.length === 0) return new Map(lists);
+    const key = silent.sort().join();
+    const walk = this.#walks.get(key) ?? this.#servedIn(silent);
+    if (this.#parts.isIndexLoaded()) this.#walks.set(key, walk, { noUpdateTTL: true });
+    return new Map([...lists, ...(await walk)]);
+  }
+
+  /** Every app that a silent region has served is hurt there. */
+  async #servedIn(silent: readonly string[]): Promise<Map<string, RegionHurtApps>> {
+    const served = new Map(silent.map((region): [string, string[]] => [region, []]));
+    let walked = 0;
+    for await (const names of this.#indexAfter("")) {
+      for (const app of names) {
+        for (const route of this.#parts.rib.fib.lookup(app))
+          if (route.class === "serving") served.get(route.region)?.push(app);
+      }
+      walked += names.length;
+      if (walked > WALKED_MAX || [...served.values()].every((apps) => apps.length > HURT_APPS_MAX)) break;
+    }
+    const listOf = (apps: string[]): RegionHurtApps => ({
+      byCause: { "region-lost": apps.slice(0, HURT_APPS_MAX) },
+      isWhole: walked <= WALKED_MAX && apps.length <= HURT_APPS_MAX,
+    });
+    return new Map([...served].map(([region, apps]) => [region, listOf(apps)]));
+  }
+
+  /** A region may name an app before the index has it. */
+  #placesOf(app: string, causes: Counted["causes"]): AppPlace[] {
+    const places = new Map<string, AppPlace>(
+      this.#parts.rib.fib.lookup(app).map((it) => [it.region, { region: it.region, class: it.class }]),
+    );
+    for (const [region, own] of causes) {
+      const cause = own.get(app);
+      if (cause !== undefined) places.set(region, { region, class: places.get(region)?.class ?? "serving", cause });
+    }
+    return [...places.values()];
+  }
+}
+
+async function inTurns(apps: readonly string[], work: (app: string) => void): Promise<void> {
+  for (const [at, app] of apps.entries()) {
+    if (at % APPS_PER_TURN === APPS_PER_TURN - 1) await setImmediate();
+    work(app);
+  }
+}

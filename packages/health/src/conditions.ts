@@ -1,0 +1,178 @@
+/** Turns the facts about one cluster into findings, one for each condition. */
+import { type AgentFacts, type ClusterFacts, GLOBAL, type Restore } from "./facts.js";
+import { type Finding, findingOf, type Particulars, titleOf } from "./finding.js";
+import type { FindingName } from "./kinds.js";
+import { count, duration } from "./words.js";
+
+/** As the alert PatinaCheckpointBehind. */
+const WAITING_MS_MAX = 60_000;
+/** As the alert PatinaCheckpointOld. */
+const CHECKPOINT_OLD_MS = 600_000;
+
+type Found = readonly [name: FindingName, particulars: Particulars];
+
+export function conditionsOf(facts: ClusterFacts): Finding[] {
+  const { cluster, agents } = facts;
+  const found = [
+    ...ofContact(facts),
+    ...agents.flatMap((agent) => [...ofState(cluster, agent), ...ofRefusal(facts, agent)]),
+    ...ofMembers(facts),
+    ...ofStore(facts),
+    ...ofObserver(facts),
+  ];
+  const reported = agents.flatMap(({ name: agent, agents: some = 1, reported: own = [] }) =>
+    own.map(({ name, severity, text }) => {
+      const who = some === 1 ? agent : `${agent} and ${count(some - 1, "other")}`;
+      return findingOf(name, cluster, {
+        agent,
+        severity,
+        count: some,
+        detail: text,
+        text: `${cluster} ${who}: ${text}`,
+      });
+    }),
+  );
+  return [...found.map(([name, particulars]) => findingOf(name, cluster, particulars)), ...reported];
+}
+
+export function pendingText(cluster: string, restore: Restore): string {
+  return `${restoreText(cluster, restore)}. Its agents restart from that generation's checkpoint within a minute, and put later writes aside`;
+}
+
+function restoreText(cluster: string, { generation, by, reason, at }: Restore): string {
+  return `a restore of ${cluster} is pending: ${by} opened generation ${generation}${at === null ? "" : ` at ${at}`} (${reason})`;
+}
+
+/** The finding that says that the whole cluster is lost. */
+export function lossOf(cluster: string): FindingName {
+  return cluster === GLOBAL ? "lost-routers" : "lost-region";
+}
+
+function ofContact({ cluster, agents, isAllAsked, failure, unheardMs }: ClusterFacts): Found[] {
+  if (unheardMs === null) {
+    const detail = "The routers trust this region, and wait for its first agent";
+    return [["unstarted-region", { detail, text: `${cluster} has not reported to the routers yet` }]];
+  }
+  const found: Found[] = [];
+  const heartbeat = unheardMs === undefined ? "" : `Its last heartbeat is ${duration(unheardMs)} old`;
+  const isAllSilent = isAllAsked === true && agents.length > 0 && agents.every(({ state }) => state === "silent");
+  if (isAllSilent || failure !== undefined) {
+    const [only, ...others] = agents;
+    const ofAgents =
+      others.length === 0
+        ? `${only?.name} does not answer, and is its only agent`
+        : `does not answer: all ${agents.length} agents are silent`;
+    const text = `${cluster} ${isAllSilent ? ofAgents : `does not answer the routers: ${failure}`}`;
+    const title = `${cluster === GLOBAL ? "The global tier" : cluster} does not answer`;
+    found.push([lossOf(cluster), { title, text, detail: heartbeat || "Routers get no answer from its agents" }]);
+  }
+  if (unheardMs !== undefined) {
+    const text = `the routers have not heard from ${cluster} for ${duration(unheardMs)}`;
+    found.push(["silent-region", { text, detail: heartbeat }]);
+  }
+  return found;
+}
+
+function ofState(cluster: string, facts: AgentFacts): Found[] {
+  const { name: agent, agents = 1, state, forMs, reasons, through, successor, removal } = facts;
+  const who = `${cluster} ${agent}`;
+  const about = (name: FindingName, text: string, more: Partial<Particulars> = {}): Found[] => [
+    [name, { agent, count: agents, text: `${who} ${text}`, ...more }],
+  ];
+  const absent = {
+    detail: forMs === undefined ? "" : `It has been missed for ${duration(forMs)}`,
+    ...(removal !== undefined && { remedy: `Start its agent. If the host is gone for good, run \`${removal}\`` }),
+  };
+  const since = forMs === undefined ? "" : ` (for ${duration(forMs)})`;
+  switch (state) {
+    case "running":
+      return [];
+    case "expired":
+      return about(
+        "expired-certificate",
+        "has an expired certificate: run `patina fleet renew`. An enrolled host asks a signer by itself, and logs a refusal",
+      );
+    case "untrusted":
+      return about("unknown-authority", "has a certificate of an unknown authority");
+    case "unready": {
+      const why = reasons?.join("; ") ?? "no reason given";
+      return about("unready-agent", `is not ready: ${why}`, { detail: why });
+    }
+    case "stopped":
+      return about("silent-agent", `is stopped${since}`, {
+        ...absent,
+        title: titleOf(cluster, agent, agents, "is stopped"),
+      });
+    case "silent": {
+      const way = through === undefined ? "" : ` at ${through}: it is down, or the way to it is`;
+      if (successor === undefined) return about("silent-agent", `does not answer${way}${since}`, absent);
+      const namesake = `Its name is also that of ${successor}, which runs. If the silent host is gone: ${removal}`;
+      return about("silent-agent", `does not answer${way}. ${namesake}`, { ...absent, detail: namesake });
+    }
+  }
+}
+
+/** A refusal by all agents is the caller's fault, unless a clock causes it. */
+function ofRefusal({ cluster, agents }: ClusterFacts, { name: agent, refusal }: AgentFacts): Found[] {
+  if (refusal === undefined) return [];
+  const isAccepted = agents.some(
+    (it) => (it.state === "running" || it.state === "unready") && it.refusal === undefined,
+  );
+  const text = `${cluster} ${agent} refuses this command's credential (${refusal})`;
+  return isAccepted || refusal.includes("is a clock wrong?") ? [["refusing-agent", { agent, text }]] : [];
+}
+
+function ofMembers({ cluster, revoked = [], unheard = [], cut }: ClusterFacts): Found[] {
+  const divided = cut && `${cluster} is divided: ${cut.by} cannot reach ${cut.names.join(", ")}, so their rows differ`;
+  return [
+    ...revoked.map((agent): Found => [
+      "revoked-agent",
+      { agent, text: `${cluster} ${agent} was revoked, and still runs` },
+    ]),
+    ...unheard.map(({ name: agent, removal }): Found => {
+      const remedy = `If that host is gone: ${removal}`;
+      const text = `${cluster} waits for ${agent}, which it has not heard from. ${remedy}`;
+      return ["unheard-member", { agent, remedy, text }];
+    }),
+    ...given("divided-cluster", divided && `${divided}. Check the network and the gossip port between them`),
+  ];
+}
+
+function ofStore({ cluster, backup, waiting, pendingRestore, unstartedRestore }: ClusterFacts): Found[] {
+  const [waitingMs, ageMs] = [backup?.waitingMs ?? 0, backup?.ageMs ?? 0];
+  const unsaved = `changes of ${cluster} have waited for a checkpoint for ${duration(waitingMs)}, and would be lost with it`;
+  return [
+    ...given("waiting-agents", waiting && `${cluster} has agents without data that wait, because ${waiting}`),
+    ...given("pending-restore", pendingRestore && pendingText(cluster, pendingRestore)),
+    ...given(
+      "unstarted-restore",
+      unstartedRestore && `${restoreText(cluster, unstartedRestore)}. Each agent carries it out when it starts`,
+    ),
+    ...given("waiting-changes", waitingMs > WAITING_MS_MAX ? unsaved : undefined),
+    ...given(
+      "old-checkpoint",
+      ageMs > CHECKPOINT_OLD_MS ? `the newest checkpoint of ${cluster} is ${duration(ageMs)} old` : undefined,
+    ),
+  ];
+}
+
+/** What limits the observer's view. */
+function ofObserver({ cluster, storeFailure, refusal, ownEnding, unreached }: ClusterFacts): Found[] {
+  const source = unreached?.seenBy === undefined ? "unknown" : `as ${unreached.seenBy} sees it`;
+  const unread = `the store of ${cluster} cannot be read from here, so only its agents' logs say whether they wait`;
+  const unchecked = `${cluster} refuses this credential, so only the readiness of its agents is checked`;
+  return [
+    ...given("unread-store", storeFailure && `${unread}: ${storeFailure}`),
+    ...given("unchecked-cluster", refusal && `${unchecked}: ${refusal}`),
+    ...given("expiring-clients", ownEnding && `${cluster}: ${ownEnding}`),
+    ...given(
+      "unreached-agents",
+      unreached &&
+        `${cluster} has ${count(unreached.agents, "agent")} that this host cannot reach, so their state is ${source}`,
+    ),
+  ];
+}
+
+function given(name: FindingName, text: string | undefined): Found[] {
+  return text === undefined ? [] : [[name, { text, detail: text }]];
+}

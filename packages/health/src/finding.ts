@@ -1,0 +1,87 @@
+/** One finding, as the judge gives it to every interface. */
+import { GLOBAL } from "./facts.js";
+import { kindOf, type Severity } from "./kinds.js";
+import { count } from "./words.js";
+
+export interface Finding {
+  readonly name: string;
+  readonly severity: Severity;
+  readonly cluster: string;
+  /** An agent, the cluster, or `apps`. */
+  readonly subject: string;
+  /** How many agents or apps it is about. */
+  readonly count: number;
+  /** A few words for a headline. */
+  readonly title: string;
+  /** What the title leaves out. */
+  readonly detail: string;
+  /** Both in one sentence, as `patina status` prints it. */
+  readonly text: string;
+  readonly remedy: string;
+  readonly runbook: string;
+  /** The findings that it causes, and the same finding at other agents. */
+  readonly effects: readonly Finding[];
+}
+
+export type Particulars = Pick<Finding, "text"> &
+  Partial<Pick<Finding, "severity" | "count" | "title" | "detail" | "remedy">> & { readonly agent?: string };
+
+export const APPS = "apps";
+
+export function findingOf(name: string, cluster: string, { agent, ...own }: Particulars): Finding {
+  const [severity, title, remedy, runbook] = kindOf(name);
+  const isOne = agent !== undefined && (own.count ?? 1) === 1;
+  return {
+    name,
+    severity,
+    cluster,
+    subject: agent ?? cluster,
+    count: 1,
+    title:
+      agent === undefined
+        ? `${cluster === GLOBAL ? "The global tier" : cluster} ${title}`
+        : titleOf(cluster, agent, own.count ?? 1, title),
+    detail: "",
+    remedy: remedyIn(cluster, remedy).replace("NAME", () => (isOne ? shellWord(workerOf(agent)) : "NAME")),
+    runbook: `ops/${runbook}`,
+    ...own,
+    effects: [],
+  };
+}
+
+export function remedyIn(cluster: string, remedy: string): string {
+  return remedy.replace("CLUSTER", cluster === GLOBAL ? "--global" : `--region ${cluster}`);
+}
+
+export function titleOf(cluster: string, agent: string, agents: number, predicate: string): string {
+  const [place, noun] = cluster === GLOBAL ? ["the global tier", "router"] : [cluster, "worker"];
+  return `${agents === 1 ? agent : count(agents, noun)} in ${place} ${agreeing(predicate, agents)}`;
+}
+
+const PLURALS: Readonly<Record<string, string>> = { is: "are", has: "have", does: "do" };
+
+/** `is down` for one, and `are down` for more. */
+export function agreeing(predicate: string, subjects: number): string {
+  if (subjects === 1) return predicate;
+  return predicate.replace(/^\w+/, (verb) => PLURALS[verb] ?? verb.replace(/s$/, "")).replace(/\bits\b/, "their");
+}
+
+/** The worker's name within an agent's label. */
+export function workerOf(label: string): string {
+  return label.replace(/ \(node \w{8}( at \S+)?\)$/, "");
+}
+
+/** Quotes a name, so that a command with it can be pasted. */
+export function shellWord(name: string): string {
+  return /^[\w.:-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
+}
+
+/** The findings with all their effects, as a flat list. */
+export function withEffects(findings: readonly Finding[]): Finding[] {
+  return findings.flatMap((it) => [it, ...withEffects(it.effects)]);
+}
+
+/** Undefined if the text has a command of its own, which is more exact than the general remedy. */
+export function nextStepOf({ text, remedy }: Finding): string | undefined {
+  return /\bpatina [a-z]/.test(text) ? undefined : remedy;
+}

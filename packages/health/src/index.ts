@@ -1,0 +1,10 @@
+/** Judges the health of a fleet from what an observer has seen of it. It asks nobody, and prints nothing. */
+export { APP_STATES, type AppPlace, type AppState, appStateOf, AppTally, tallyOf } from "./app-states.js";
+export { isOfBackup } from "./causes.js";
+export { pendingText } from "./conditions.js";
+export type { AgentFacts, ClusterFacts, FleetFacts, HurtApps } from "./facts.js";
+export { APPS, type Finding, nextStepOf, remedyIn, shellWord, withEffects, workerOf } from "./finding.js";
+export { causeText, judgeFleet } from "./judge.js";
+export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
+export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
+export { ago, backlogText, count, duration, number } from "./words.js";

@@ -1,0 +1,159 @@
+/** What the judge finds, in which order, and which findings it shows as one. */
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { appStateOf, tallyOf } from "./app-states.js";
+import type { AgentFacts, ClusterFacts } from "./facts.js";
+import { withEffects } from "./finding.js";
+import { judgeFleet } from "./judge.js";
+import { type FindingName, KINDS, SEVERITIES, severityOf } from "./kinds.js";
+import { factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
+
+const silent = (name: string): AgentFacts => ({ name, state: "silent" });
+const saying = (agent: string, name: FindingName, text: string = name): AgentFacts => ({
+  name: agent,
+  state: "running",
+  reported: [{ name, severity: severityOf(name), text }],
+});
+const asked = (cluster: string, agents: AgentFacts[], more: Partial<ClusterFacts> = {}): ClusterFacts => ({
+  cluster,
+  agents,
+  isAllAsked: true,
+  ...more,
+});
+const textsOf = (...clusters: ClusterFacts[]): string[] => judgeFleet({ clusters }).map(({ text }) => text);
+const WELL: AgentFacts = { name: "well", state: "running" };
+const NONE = tallyOf("iad", {});
+
+test("a healthy fleet has no finding, however long an idle region's checkpoint may be ago", () => {
+  const clusters = [asked("iad", [WELL], { backup: { ageMs: 299_000, waitingMs: 0 } })];
+  expect(judgeFleet({ clusters, hurt: { down: NONE, degraded: NONE, uncounted: [] } })).toEqual([]);
+});
+
+test("a lost region is one finding, with its agents and the routers' reports as its effects", () => {
+  const routers = ["r1", "r2"].map((name) => saying(name, "lost-region", "this router counts syd as lost"));
+  const findings = judgeFleet({ clusters: [asked("syd", ["a", "b", "c"].map(silent)), asked("global", routers)] });
+  expect(findings).toMatchObject([{ name: "lost-region", subject: "syd", runbook: "ops/runbooks/lost-region.md" }]);
+  expect(findings[0]?.effects.map(({ subject }) => subject)).toEqual(["a", "b", "c", "r1", "r2"]);
+});
+
+test("a router's report stays apart if it also names a region that runs", () => {
+  const router = saying("r1", "lost-region", "this router counts fra, syd as lost");
+  expect(textsOf(asked("syd", [silent("a")]), asked("fra", [WELL]), asked("global", [router]))).toEqual([
+    "syd a does not answer, and is its only agent",
+    "global r1: this router counts fra, syd as lost",
+  ]);
+});
+
+test("agents that wait for the store are the cause of their region's silence", () => {
+  const [cause, ...others] = judgeFleet({ clusters: [asked("syd", [silent("a")], { waiting: "it is damaged" })] });
+  expect([cause?.name, cause?.effects[0]?.name, others]).toEqual(["waiting-agents", "lost-region", []]);
+});
+
+test("the hurt apps come first, and say `at least` while a region is uncounted", () => {
+  const down = tallyOf("iad", { "worker-down": ["g", "f", "e", "d", "c", "b"], drained: ["a"] });
+  const judged = (uncounted: string[]) =>
+    judgeFleet({ clusters: [asked("iad", [WELL, silent("w")])], hurt: { down, degraded: NONE, uncounted } });
+  expect(judged([])).toMatchObject([
+    {
+      severity: "warning",
+      text: "7 apps are down: a, b, c, d, e, and 2 more (in iad, the worker is silent; in iad, the worker is drained)",
+    },
+    { severity: "problem", title: "w in iad does not answer" },
+  ]);
+  expect(judged(["iad"]).map(({ title }) => title)).toEqual([
+    "At least 7 apps are down",
+    "w in iad does not answer",
+    "iad has not counted all its apps",
+  ]);
+});
+
+test("the same words of many agents are one finding, and so are many silent agents", () => {
+  const names = Array.from({ length: 50 }, (_, n) => `w${n}`);
+  expect(
+    textsOf(
+      asked(
+        "iad",
+        names.map((it) => saying(it, "open-api", "a: b")),
+      ),
+    ),
+  ).toEqual(["iad w0 and 49 others: a: b"]);
+  expect(textsOf(asked("iad", [WELL, ...names.map(silent)]))).toEqual([
+    "50 workers in iad do not answer: w0, w1, w2, w3, w4, and 45 more",
+  ]);
+  expect(textsOf(asked("iad", [WELL, silent("a"), silent("b")]))).toHaveLength(2);
+});
+
+test("a store that refuses writes is one finding, and changes that wait are its effect", () => {
+  const agents = [
+    saying("a", "failing-checkpoints"),
+    saying("b", "failing-checkpoints"),
+    saying("a", "refused-checkpoint"),
+  ];
+  const findings = judgeFleet({ clusters: [asked("iad", agents, { backup: { ageMs: 700_000, waitingMs: 90_000 } })] });
+  expect(findings).toMatchObject([{ title: "2 workers in iad cannot take checkpoints", severity: "problem" }]);
+  expect(withEffects(findings).map(({ name }) => name)).toContain("waiting-changes");
+});
+
+test("the advice for a silent host can be pasted, and spares another host of its name", () => {
+  const remedyOf = (agent: AgentFacts) => judgeFleet({ clusters: [asked("iad", [WELL, agent])] })[0]?.remedy;
+  expect(remedyOf(silent("it's $& here"))).toContain("`patina workers remove 'it'\\''s $& here' --region iad`");
+  expect(remedyOf({ ...silent("pool (node aaaaaaaa)"), removal: "remove --former" })).toContain("`remove --former`");
+});
+
+test("no finding is lost or goes below a milder one", () => {
+  const name = fc.constantFrom(...(Object.keys(KINDS) as FindingName[]));
+  const agents = fc.array(fc.tuple(name, fc.constantFrom("syd", "iad", "x")), { maxLength: 30 });
+  const property = fc.property(agents, fc.boolean(), (said, isLost) => {
+    const reporting = said.map(([it, text], n) => saying(`w${n}`, it, text));
+    const findings = judgeFleet({ clusters: [asked("iad", reporting), asked("syd", [isLost ? silent("s") : WELL])] });
+    const all = withEffects(findings);
+    expect(reporting.filter((it) => !all.some(({ subject }) => subject === it.name))).toEqual([]);
+    for (const { severity, effects } of all)
+      for (const effect of effects)
+        expect(SEVERITIES.indexOf(effect.severity)).toBeGreaterThanOrEqual(SEVERITIES.indexOf(severity));
+  });
+  fc.assert(property);
+});
+
+test("an agent of 0.3.0 names no finding, and keeps its severities", () => {
+  expect(reportedIn({ warnings: ["a", "b"], problems: ["b"] }).map(({ severity }) => severity)).toEqual([
+    "warning",
+    "problem",
+  ]);
+  const report = {
+    workers: { alive: 1, dead: 2, differs: 1 },
+    notices: [{ worker: "w", text: "a" }],
+    checkpoints: null,
+  };
+  expect(
+    judgeFleet({ clusters: [factsOfReport("iad", report)] }).map(({ title, severity }) => [title, severity]),
+  ).toEqual([
+    ["2 workers in iad do not answer", "problem"],
+    ["an agent in iad has other rows than a peer", "problem"],
+    ["w in iad reports a fault", "warning"],
+  ]);
+});
+
+test("a silent region's last report is not judged", () => {
+  const report = { workers: { dead: 1 }, notices: [], checkpoints: null };
+  const facts = factsOfRegion({ region: "syd", grade: "stale", heardAgeMs: 20_000, failure: "timeout", report });
+  expect(judgeFleet({ clusters: [facts] })).toMatchObject([
+    { title: "syd does not answer", effects: [{ name: "silent-region" }] },
+  ]);
+});
+
+test.each([
+  ["down", ["serving drained", "standby"], []],
+  ["degraded", ["serving drained", "serving"], []],
+  ["degraded", ["standby failed-check", "serving"], ["r1"]],
+  ["unknown", ["serving", "serving"], ["r1"]],
+  ["healthy", ["serving", "standby"], []],
+  ["standby", ["standby"], []],
+])("an app is %s with the places %j, while %j are uncounted", (state, places, uncounted) => {
+  const placeOf = (words: string, n: number) => ({
+    region: `r${n}`,
+    class: words.split(" ")[0] ?? "",
+    cause: words.split(" ")[1],
+  });
+  expect(appStateOf(places.map(placeOf), uncounted)).toBe(state);
+});

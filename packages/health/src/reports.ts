@@ -1,0 +1,110 @@
+/** Reads facts from the documents that agents and routers give, also from those of 0.3.0, which name no finding. */
+import {
+  type AgentFacts,
+  type Backup,
+  type ClusterFacts,
+  type FleetFacts,
+  GLOBAL,
+  type HurtApps,
+  type Reported,
+} from "./facts.js";
+import { count } from "./words.js";
+
+interface Readiness {
+  readonly warnings?: readonly string[] | undefined;
+  readonly problems?: readonly string[] | undefined;
+  readonly findings?: readonly Reported[] | undefined;
+}
+
+/** One agent's summary of its cluster. */
+export interface Report {
+  readonly workers: Readonly<Partial<Record<string, number>>>;
+  readonly unwell?:
+    | readonly (Pick<AgentFacts, "forMs" | "reasons" | "successor" | "removal"> & {
+        readonly worker: string;
+        readonly state: string;
+      })[]
+    | undefined;
+  readonly notices: readonly {
+    readonly worker: string;
+    readonly text: string;
+    readonly isProblem?: boolean | undefined;
+    readonly name?: string | undefined;
+    readonly severity?: Reported["severity"] | undefined;
+    readonly agents?: number | undefined;
+  }[];
+  readonly checkpoints: Backup | null;
+}
+
+/** A router's summary of a region. */
+export interface Overview {
+  readonly region: string;
+  readonly grade: string;
+  readonly heardAgeMs: number | null;
+  readonly failure: string | null;
+  readonly waiting?: string | undefined;
+  readonly report: Report | null;
+}
+
+/** A suspected agent is still heard, so it is no finding. */
+const STATES = { dead: "silent", stopped: "stopped", behind: "unready" } as const;
+
+export function reportedIn({ findings, warnings = [], problems = [] }: Readiness): readonly Reported[] {
+  return (
+    findings ??
+    warnings.map((text) => ({ name: "unnamed", severity: problems.includes(text) ? "problem" : "warning", text }))
+  );
+}
+
+export function factsOfReport(cluster: string, { workers, unwell, notices, checkpoints }: Report): ClusterFacts {
+  const ailing = Object.entries(STATES).flatMap(([tile, state]): AgentFacts[] => {
+    const named =
+      unwell?.filter((it) => it.state === tile).map(({ worker, ...rest }) => ({ ...rest, name: worker, state })) ?? [];
+    const agents = (workers[tile] ?? 0) - named.length;
+    return agents <= 0 ? named : [...named, { name: count(agents, "agent"), state, agents }];
+  });
+  // The reasons of an agent that is not ready are among the notices too, for readers of 0.3.0.
+  const reporting = notices
+    .filter(({ name }) => name !== "unready-agent")
+    .map(
+      ({
+        worker,
+        text,
+        isProblem,
+        name = "unnamed",
+        severity = isProblem === true ? "problem" : "warning",
+        agents,
+      }): AgentFacts => ({
+        name: worker,
+        state: "running",
+        agents,
+        reported: [{ name, severity, text }],
+      }),
+    );
+  const differing = unwell === undefined ? (workers["differs"] ?? 0) : 0;
+  if (differing > 0) {
+    const reported = [
+      {
+        name: "differing-copies",
+        severity: "problem",
+        text: "it has the same versions as a peer, but other rows",
+      } as const,
+    ];
+    reporting.push({ name: "an agent", state: "running", agents: differing, reported });
+  }
+  return { cluster, agents: [...ailing, ...reporting], backup: checkpoints ?? undefined };
+}
+
+/** The last report of a region that has fallen silent since is history, and proves nothing about its agents now. */
+export function factsOfRegion({ region, grade, heardAgeMs, failure, waiting, report }: Overview): ClusterFacts {
+  const own = report === null || failure !== null ? { cluster: region, agents: [] } : factsOfReport(region, report);
+  return { ...own, failure: failure ?? undefined, unheardMs: grade === "fresh" ? undefined : heardAgeMs, waiting };
+}
+
+export function factsOfFleet(fleet: {
+  readonly regions: readonly Overview[];
+  readonly routers: Report;
+  readonly hurt?: HurtApps | undefined;
+}): FleetFacts {
+  return { clusters: [...fleet.regions.map(factsOfRegion), factsOfReport(GLOBAL, fleet.routers)], hurt: fleet.hurt };
+}

@@ -1,0 +1,94 @@
+/** Describes one worker for its page: its hosts, what its agent has found, and its machines. */
+import { PatinaClient, serve } from "@patina/api";
+import { API, type GivenAnswer } from "@patina/contract";
+import type { Daemon } from "@patina/daemon";
+import { type EndpointRules, machineIdOf, troubleOf } from "@patina/endpoints";
+import { reportedIn } from "@patina/health";
+import type { Hono } from "hono";
+import { workerColumns } from "../machines/machines.js";
+import type { WorkerParts } from "./worker-parts.js";
+import { machinesOn } from "./worker-rows.js";
+
+type Report = GivenAnswer<typeof API.getWorkerReport>;
+
+interface Parts {
+  readonly daemon: Daemon;
+  readonly workers: WorkerParts;
+  readonly endpointRules: EndpointRules;
+}
+
+const MACHINES_MAX = 500;
+/** A name that an autoscaling group reuses has had many hosts. */
+const HOSTS_MAX = 10;
+const TIMEOUT_MS = 1000;
+
+export function addWorkerReportRoute(app: Hono, parts: Parts): void {
+  serve(app, API.getWorkerReport, async (c) => {
+    const worker = c.req.param("name");
+    parts.workers.lifeCycle.assertKnown(worker);
+    const { name: region } = parts.daemon.store.cluster;
+    return { region, worker, ...(await hostsOf(parts, worker)), ...machinesOf(parts, worker) };
+  });
+}
+
+async function hostsOf(
+  { daemon, workers: { workers } }: Parts,
+  worker: string,
+): Promise<Pick<Report, "hosts" | "reasons" | "findings">> {
+  const apis = new Map(daemon.members().map(({ nodeId, meta }) => [nodeId, meta.api]));
+  apis.set(daemon.nodeId, daemon.apiUrl);
+  const [heard] = workers.heardOf(worker);
+  const own = await ask(heard && apis.get(heard));
+  const { monotonicMs } = daemon.now();
+  const agents = workers.agentsOf(worker).filter(({ isFormerName }) => isFormerName !== true);
+  const hosts = agents.map(({ node, departure }) => {
+    const absence = workers.absenceOf(node);
+    const missedMs = Math.max(departure?.agoMs ?? -1, absence === undefined ? -1 : monotonicMs - absence.sinceMs);
+    const forMs = node === heard ? (own.upMs ?? -1) : missedMs;
+    return {
+      node,
+      state: workers.stateOf(node),
+      forMs: forMs < 0 ? null : Math.round(forMs),
+      api: apis.get(node) ?? null,
+      version: (node === heard ? own.version : undefined) ?? null,
+    };
+  });
+  const orderOf = ({ node, forMs }: (typeof hosts)[number]): number =>
+    node === heard ? -1 : (forMs ?? Number.MAX_VALUE);
+  return {
+    hosts: hosts.sort((a, b) => orderOf(a) - orderOf(b)).slice(0, HOSTS_MAX),
+    reasons: own.readiness?.reasons ?? [],
+    findings: reportedIn(own.readiness ?? {}).map(({ name, severity, text }) => ({ name, severity, text })),
+  };
+}
+
+/** The metrics have the version, also at agents of earlier releases. */
+async function ask(api: string | undefined) {
+  const client = api === undefined ? undefined : new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+  const [readiness, metrics = ""] = await Promise.all([
+    client?.call(API.getReadiness).catch(() => undefined),
+    client?.text("/metrics").catch(() => undefined),
+  ]);
+  const uptime = /^patina_uptime_seconds (\d+)/m.exec(metrics)?.[1];
+  return {
+    readiness,
+    version: /^patina_info\{.*version="([^"]*)"/m.exec(metrics)?.[1],
+    upMs: uptime === undefined ? undefined : 1000 * Number(uptime),
+  };
+}
+
+function machinesOf(
+  { daemon: { store }, workers, endpointRules: rules }: Parts,
+  worker: string,
+): Pick<Report, "machines" | "leftOut"> {
+  const { found, leftOut } = machinesOn(store, worker, MACHINES_MAX);
+  const instances = found.map(({ row }) => row);
+  const { hosts, out } = workers.vouching.about(instances, workerColumns(store));
+  const region = { region: "", instances, hosts, ...(out && { out }) };
+  const machines = found.map(({ app, row }) => {
+    const address = row[rules.addressColumn];
+    const standing = troubleOf(region, row, rules) ?? "idle";
+    return { id: machineIdOf(row, rules), app, address: typeof address === "string" ? address : "", standing };
+  });
+  return { machines, leftOut };
+}

@@ -101,7 +101,7 @@ const OTHERS = {
   "silent-region":       ["problem", "sends no heartbeats", "Check that its agents run, and that they reach global.apis", "runbooks/lost-region.md"],
   "unstarted-region":    ["warning", "has not reported yet", "Start its first agent", "guide/operate/regions.md#adding-a-region"],
   "refused-checkpoint":  ["warning", "has failed to take a checkpoint", DOCTOR, "guide/operate/store.md#when-the-store-fails"],
-  "waiting-changes":     ["warning", "has changes without a backup", DOCTOR, "guide/operate/store.md#when-the-store-fails"],
+  "waiting-changes":     ["warning", "has changes without a backup", `${DOCTOR}, and check checkpoint.schedule`, "guide/operate/store.md#when-the-store-fails"],
   "old-checkpoint":      ["warning", "has no recent checkpoint", DOCTOR, "guide/operate/checkpoints.md#when-checkpoints-are-taken-and-deleted"],
   "unread-store":        ["warning", "has a store that this host cannot read", "Read its agents' logs", "guide/operate/checkpoints.md#starting-without-the-store"],
   "unchecked-cluster":   ["warning", "refuses your credential", "Use a credential that may read it", "guide/operate/security.md#who-may-call-the-api"],

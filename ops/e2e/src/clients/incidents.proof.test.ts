@@ -6,6 +6,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { needs } from "@patina/base/testing";
+import { API } from "@patina/contract";
 import { type Finding, severityOf, type FindingName } from "@patina/health";
 import {
   expectWithin,
@@ -170,9 +171,10 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
 
   test("the store refuses writes", async () => {
     // A first test restore would fail too, since it records its result in the store.
-    const isTested = async () =>
-      (await fleet.patina("checkpoint", "info", "-o", "json")).stdout.match(/"verified": "/g)?.length === 3;
-    await until("every cluster's backup is tested", isTested, SOON.timeout);
+    const isTested = async (name: string): Promise<boolean> =>
+      (await fleet.client(name).call(API.listCheckpointNotes)).notes.some(({ level }) => level === "verified");
+    for (const name of ["iad-1", "syd-1", "global-1"])
+      await until(`${name}'s backup is tested`, async () => isTested(name), SOON.timeout);
     allowWrites(false);
     try {
       await fleet.machines.spread("late", 3, [fleet.host("iad-1")]);

@@ -9,7 +9,7 @@ import { CHECKOUT, type Fleet, PATINA, startBrowser, startProgram, withoutTls } 
 import axe from "axe-core";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
 
 const SOON = { timeout: 60_000, interval: 200 };
 const OTHER_APPS = 155;
@@ -95,7 +95,7 @@ test("the page has less than 150 kB, compressed", () => {
 
 describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
   beforeAll(async () => {
-    fleet = await startQuietFleet({ global: 1, iad: 1, fra: 1, syd: 2 });
+    fleet = await startQuietFleet({ global: 1, iad: 1, fra: 1, syd: 2 }, SCHEDULED);
     await fleet.host("global-1").restart({ "api.anonymous": "read" });
     origin = withoutTls(fleet.host("global-1").api);
     await fleet.client("syd-1").request("/v1/checkpoints", { method: "POST", timeoutMs: 60_000 });

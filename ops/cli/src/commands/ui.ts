@@ -16,7 +16,7 @@ import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 const HOST = "127.0.0.1";
 const TIMEOUT_MS = 25_000;
 /** The page's own requests. The user may have more rights than the page needs. */
-const OF_PAGE = /^\/(ui|v1\/(overview|apps|regions))(\/|$)/;
+const OF_PAGE = /^\/(ui|v1\/(overview|apps|regions|timeline))(\/|$)/;
 const PASSED_ON = ["content-type", "content-security-policy", "x-content-type-options"];
 
 export function addUi(program: Command): void {

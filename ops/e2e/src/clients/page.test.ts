@@ -162,6 +162,16 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
     expect(await page.evaluate("window.isSamePage")).toBe(true);
   });
 
+  test("the timeline has that restore and the changed apps", async () => {
+    await page.keyboard.type("gt");
+    await expectTitle(/What changed in the last hour/);
+    await expectText(/restore\s+[^]*change\s+ads-\d+\s+1 started/);
+    await inspect("timeline");
+    await page.click("button >> text=Operations");
+    await page.click("text=Last day");
+    await expectText(/What changed in the last day(?![^]*ads-)[^]*restore/);
+  });
+
   test("it shows 100 regions and 5,000 workers", async () => {
     await page.keyboard.type("gf");
     await expectTitle(/Everything is healthy/);
@@ -192,6 +202,8 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
     ({ origin } = address);
     await page.goto(address.href);
     await expectTitle(/Everything is healthy/);
+    await page.click("header >> text=Timeline");
+    await expectTitle(/What changed/);
     expect((await fetch(`${origin}/v1/overview`)).status).toBe(401);
     expect([
       (await page.request.get(`${origin}/v1/tokens`)).status(),

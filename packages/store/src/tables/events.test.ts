@@ -14,6 +14,7 @@ import {
   readEvents,
   surplusEvents,
 } from "./events.js";
+import { outageRow, readOutages } from "./outages.js";
 
 const NOW = 1_800_000_000_000;
 const ALL = { sinceMs: 0, action: undefined, limit: 2 * EVENTS_MAX };
@@ -36,6 +37,15 @@ test("events change neither the data's digest nor the members", () => {
   write(finished(1, "ann", "drain"));
   expect([store.digest(), store.members.roster(), store.members.evicted()]).toEqual(before);
   expect(readEvents(read, ALL)).toMatchObject([{ by: "ann", end: { outcome: "done" } }]);
+});
+
+test("an outage is no event and no member, and goes through a restore with the events", () => {
+  const outage = { key: "k", names: ["a"], away: [], isStopped: false, times: 1, firstMs: 1, downMs: 1, lastMs: 2 };
+  const before = [store.digest(), store.members.roster(), store.members.evicted()];
+  write([outageRow("worker", outage), eventRow("event/outage/worker/bad", '{"names":7}')]);
+  expect([store.digest(), store.members.roster(), store.members.evicted()]).toEqual(before);
+  expect([readEvents(read, ALL), readOutages(read, "worker"), readOutages(read, "region")]).toEqual([[], [outage], []]);
+  expect(read(EVENT_ROWS)).toHaveLength(2);
 });
 
 test("a failure at a second agent does not replace a success, and a start alone has no end", () => {

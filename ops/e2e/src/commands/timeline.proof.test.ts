@@ -1,0 +1,64 @@
+/** One command tells what has changed, also through outages, a rollback and an upgrade. */
+import { API } from "@patina/contract";
+import { buildRelease, Fleet, hasRelease, LAST_RELEASE, outputOf } from "@patina/testkit";
+import { expect, onTestFinished, test } from "vitest";
+import { eventsOf } from "../testing/events.js";
+import { startQuietFleet } from "../testing/fleets.js";
+
+const SOON = { timeout: 90_000, interval: 1000 };
+const LONG = { timeout: 480_000 };
+
+const shown = (fleet: Fleet) => async (): Promise<string> => (await fleet.patina("timeline")).stdout;
+
+test("it has a deploy, a drain, a worker that flaps and a lost region", LONG, async () => {
+  const fleet = await startQuietFleet({ global: 1, iad: 3, fra: 1 });
+  onTestFinished(async () => fleet.stop());
+  await fleet.machines.spread("web", 4, [fleet.host("iad-1")]);
+  await fleet.client("iad-1").call(API.createCheckpoint);
+  await outputOf(fleet.patina("workers", "drain", "iad-3", "--reason", "new disk"));
+  const events = await eventsOf(fleet, "iad");
+  await fleet.host("fra-1").kill();
+  for (const times of ["", String.raw`2 times in \d+ s; `]) {
+    await fleet.host("iad-2").kill();
+    await expect.poll(shown(fleet), SOON).toMatch(new RegExp(`down worker iad-2 +no answer; ${times}not back`));
+    await fleet.host("iad-2").start();
+    await expect.poll(shown(fleet), SOON).toMatch(/return worker iad-2 +after \d+ s/);
+  }
+  await expect.poll(shown(fleet), SOON).toMatch(/global +down region fra +lost by the routers; not back/);
+  expect(await fleet.patina("timeline")).toMatchObject({ status: 4, stderr: expect.stringContaining("missing fra") as unknown });
+  await fleet.host("fra-1").start();
+  await expect.poll(shown(fleet), SOON).toMatch(/return region fra/);
+  const all = await outputOf(fleet.patina("timeline"));
+  expect(all).toMatch(/drain iad-3 +by operator \(\S+\); new disk\n[^]*iad +change app web +4 started/);
+  expect(all.match(/down worker/g)).toHaveLength(1);
+  expect(await eventsOf(fleet, "iad")).toEqual(events);
+
+  await outputOf(fleet.patina("region", "rollback", "--to", "latest", "--region", "iad"));
+  await fleet.host("global-1").kill();
+  const { status, stdout, stderr } = await fleet.patina("timeline");
+  expect([status, stderr]).toEqual([4, expect.stringContaining("missing global")]);
+  expect(stdout).toMatch(/rollback[^]*down worker iad-2/);
+});
+
+test.runIf(hasRelease(LAST_RELEASE))("the last release takes an outage for no event and no member", LONG, async () => {
+  const fleet = await Fleet.start({ hosts: { global: 1, iad: 3 }, machines: 0, release: buildRelease(LAST_RELEASE) });
+  onTestFinished(async () => fleet.stop());
+  const ids = await Promise.all(
+    fleet.hosts("iad").map(async (host) => ({ host, id: (await host.client.call(API.listMembers)).self.nodeId })),
+  );
+  const [first, earlier, victim] = ids.sort((a, b) => (a.id < b.id ? -1 : 1)).map(({ host }) => host);
+  await fleet.host("global-1").upgrade();
+  expect((await fleet.patina("timeline")).stderr).toContain("missing iad: it runs an earlier release");
+  await first?.upgrade();
+  const seen = async () => [
+    await earlier?.client.call(API.listEvents),
+    (await earlier?.client.call(API.listMembers))?.evicted,
+  ];
+  const before = await seen();
+  await victim?.kill();
+  await expect.poll(shown(fleet), SOON).toContain(`down worker ${victim?.name}`);
+  await victim?.start();
+  await expect.poll(shown(fleet), SOON).toContain(`return worker ${victim?.name}`);
+  await fleet.untilEqual("iad");
+  expect(await seen()).toEqual(before);
+});

@@ -13,6 +13,8 @@ export interface DrainProgress {
   readonly listing: readonly string[];
   /** Agents that cannot be asked, each with the reason. */
   readonly unasked: readonly string[];
+  /** No router could be asked. */
+  readonly unconfirmed?: true;
   /** Members that count as dead. They may run behind a cut, where the caller may reach them. `path` tells whether they have the order. */
   readonly silent: { readonly apis: readonly string[]; readonly path: string };
 }
@@ -29,6 +31,7 @@ export interface DrainWait {
 
 const TIMEOUT_MS = 3000;
 const LOOK_EVERY_MS = 100;
+const ASK_AGAIN_AFTER_MS = 1000;
 /** Routers are asked for so many apps. One link carries the changes of all apps, so the others arrive with them. */
 const APPS_MAX = 200;
 
@@ -40,7 +43,9 @@ interface Question {
 export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   const deadlineMs = monotonicMs() + wait.withinMs;
   const unasked = new Map<string, string>();
-  let open = [...ofMembers(wait), ...ofRouters(wait)];
+  const toRouters = ofRouters(wait);
+  const isUnconfirmed = (): boolean => toRouters.length > 0 && wait.routers.every((api) => unasked.has(api));
+  let open = [...ofMembers(wait), ...toRouters];
   const isOpen = async ({ api, isListing }: Question): Promise<boolean> => {
     if (unasked.has(api)) return false;
     if (monotonicMs() > deadlineMs) return true;
@@ -52,6 +57,12 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   for (;;) {
     const answers = await mapLimited(open, isOpen);
     open = open.filter((_, at) => answers[at]);
+    // Busy routers may all miss one question. Without any router's word, nothing is known about the other regions' lists.
+    if (open.length === 0 && isUnconfirmed() && monotonicMs() + ASK_AGAIN_AFTER_MS + TIMEOUT_MS < deadlineMs) {
+      await delay(ASK_AGAIN_AFTER_MS);
+      for (const api of wait.routers) unasked.delete(api);
+      open = toRouters;
+    }
     if (open.length === 0 || monotonicMs() > deadlineMs || wait.signal.aborted) break;
     await delay(LOOK_EVERY_MS);
   }
@@ -60,7 +71,8 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
     .members()
     .filter(({ state, nodeId }) => state === "dead" && !store.members.isNodeEvicted(nodeId));
   const silent = { apis: dead.map(({ meta }) => meta.api), path: pathOf(wait.worker) };
-  return { listing: [...new Set(open.map(({ api }) => api))], unasked: [...unasked.values()], silent };
+  const listing = [...new Set(open.map(({ api }) => api))];
+  return { listing, unasked: [...unasked.values()], silent, ...(isUnconfirmed() && { unconfirmed: true }) };
 }
 
 function pathOf(worker: string): string {

@@ -1,14 +1,13 @@
-/** What the drains of a worker and of a region share: waiting for the lists, and naming the apps that lose their last machines. */
+/** What the drains of a worker and of a region share: choosing an agent, and waiting for the lists. */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
-import { AppError, appNameProblem, durationMs, messageOf } from "@patina/base";
+import { AppError, durationMs, messageOf } from "@patina/base";
 import { type Answer, API, DRAIN_WAIT_MS_MAX } from "@patina/contract";
-import type { Endpoint } from "@patina/endpoints";
-import { agentsOf, findRegionAgent, findRouter, type Fleet, isUnreachable, mapLimited } from "@patina/operator";
+import { agentsOf, findRegionAgent, type Fleet, mapLimited } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";
-import { counted, note } from "../output.js";
+import { note } from "../output.js";
 
 export interface WaitFlags {
   readonly wait?: boolean;
@@ -16,7 +15,7 @@ export interface WaitFlags {
   readonly timeout: number;
 }
 
-type Progress = Pick<Answer<typeof API.drainRegion>, "listing" | "unasked" | "silent">;
+type Progress = Pick<Answer<typeof API.drainRegion>, "listing" | "unasked" | "silent" | "unconfirmed">;
 
 /** Orders a drain with these options. */
 type Order<T> = (options: { readonly query?: { readonly wait_ms: number }; readonly timeoutMs?: number }) => Promise<T>;
@@ -26,7 +25,6 @@ const ANSWER_WITHIN_MS = 30_000;
 /** Longer than the DNS's records and the guides' proxies keep an endpoint. */
 const GRACE_MS = 10_000;
 const TIMEOUT_MS = 60_000;
-const NAMED_MAX = 20;
 const PROBE_TIMEOUT_MS = 2000;
 const AGAIN_AFTER_MS = 1000;
 
@@ -77,7 +75,7 @@ async function askSilent({ silent }: Progress): Promise<{ listing: string[]; una
   return found;
 }
 
-/** Throws `not-ready` if a list still has the machines after the timeout. */
+/** Throws `not-ready` if a list still has the machines after the timeout, or no router has confirmed the drain. */
 export async function drainWith<T extends Progress>(order: Order<T>, flags: WaitFlags): Promise<T> {
   if (flags.wait !== true) return order({});
   const deadlineMs = monotonicMs() + flags.timeout;
@@ -89,13 +87,18 @@ export async function drainWith<T extends Progress>(order: Order<T>, flags: Wait
       [...(answer.listing ?? []), ...behindCut.listing],
       [...(answer.unasked ?? []), ...behindCut.unasked],
     ];
-    if (listing.length === 0) {
+    if (listing.length === 0 && answer.unconfirmed !== true) {
       for (const reason of unasked) note(`${pc.yellow("not confirmed")} ${reason}`);
       await delay(flags.grace);
       return answer;
     }
     await delay(AGAIN_AFTER_MS);
     if (monotonicMs() < deadlineMs) continue;
+    if (listing.length === 0) {
+      throw new AppError("not-ready", `the drain is ordered, but no router has confirmed it: ${unasked.join("; ")}`, {
+        hint: "Other regions may still list the machines. Run `patina status`, and repeat the command once a router answers.",
+      });
+    }
     throw new AppError(
       "not-ready",
       `the drain is ordered, but these agents still list the machines: ${listing.join(", ")}`,
@@ -104,33 +107,4 @@ export async function drainWith<T extends Progress>(order: Order<T>, flags: Wait
       },
     );
   }
-}
-
-/** The apps whose endpoints are all drained. Undefined if no router can tell. */
-export async function strandedApps(
-  fleet: Fleet,
-  apps: readonly string[],
-  isDrained: (endpoint: Endpoint) => boolean,
-): Promise<string[] | undefined> {
-  try {
-    const router = await findRouter(fleet);
-    const stranded = await mapLimited(
-      apps.filter((app) => appNameProblem(app) === undefined),
-      async (app) => {
-        const { endpoints = [] } = await router.call(API.getPlacement, { path: { app } });
-        return endpoints.length > 0 && endpoints.every(isDrained) ? [app] : [];
-      },
-    );
-    return stranded.flat().sort();
-  } catch (thrown) {
-    if (isUnreachable(thrown)) return undefined;
-    throw thrown;
-  }
-}
-
-export function strandedText(apps: readonly string[] | undefined): string {
-  if (apps === undefined) return "no router answers this caller, so it is unknown which apps run nowhere else";
-  const more = apps.length > NAMED_MAX ? ", …" : "";
-  const verb = apps.length === 1 ? "runs" : "run";
-  return `${counted(apps.length, "app")} ${verb} nowhere else: ${apps.slice(0, NAMED_MAX).join(", ")}${more}`;
 }

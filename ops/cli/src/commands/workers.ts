@@ -3,14 +3,16 @@ import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, durationMs, ERRORS, EXIT, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { isUnreachable, learnApi, useCaller } from "@patina/operator";
+import { findRouter, isUnreachable, learnApi, useCaller } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { localAgent } from "../contexts/local-agent.js";
+import { isOnTerminal } from "../operations/destructive.js";
 import { recorded } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
-import { drainWith, orderingAgent, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
+import { announce, type EffectFlags, effectOf, printEffect, withEffect } from "./drain-effect.js";
+import { drainWith, orderingAgent, type WaitFlags, withWait } from "./draining.js";
 import { askRegions, findWorker } from "./find-worker.js";
 import { hostsText } from "./namesakes.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
@@ -23,6 +25,7 @@ interface Flags extends CommonOptions {
   readonly agent?: string;
 }
 
+type DrainFlags = Flags & WaitFlags & EffectFlags;
 type WorkerState = Answer<typeof API.getWorker>;
 
 /** After a boot the agent may first have to catch up, or to restore its region. */
@@ -46,7 +49,10 @@ export function addWorkers(program: Command): void {
   add("list", "list the workers, and whether their machines get traffic")
     .option("--all", "also workers that are gone and have no rows")
     .action(list);
-  withWait(orSelf(add("drain", "take a worker's machines out of all lists"))).action(drain);
+  withEffect(
+    withWait(orSelf(add("drain", "take a worker's machines out of all lists"))),
+    "without the countdown on a terminal",
+  ).action(drain);
   orSelf(add("resume", "give a drained or removed worker traffic again"))
     .addOption(
       new Option("--adopt", "only let it take over the machines of the former host with its name").conflicts("self"),
@@ -98,23 +104,30 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
     if (seconds !== null) note(pc.dim(`${region} removes workers that stay away for ${seconds} s`));
 }
 
-async function drain(name: string | undefined, options: Flags & WaitFlags): Promise<void> {
+async function drain(name: string | undefined, options: DrainFlags): Promise<void> {
   const worker = nameOrSelf(name, options);
-  if (worker === undefined) {
-    const own = await ownAgent(options);
-    const state = await drainWith(async (how) => own.call(API.drainHost, how), options);
-    return print(options.output, state, () => `${printable(state.worker)} is drained for its shutdown\n`);
-  }
+  if (worker === undefined) return drainSelf(options);
   const fleet = await fleetOf(options);
   const { client, path, region, apps = [] } = await findWorker(fleet, worker, options);
-  const stranded = await strandedApps(fleet, apps, (it) => it.region === region && it.worker === worker);
-  if (stranded?.length !== 0) note(`${pc.yellow("warning")} ${strandedText(stranded)}`);
+  const effect = await effectOf(async () => findRouter(fleet), apps, { region, worker });
+  if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
+  await announce(options, { region, worker }, effect);
   const state = await drainWith(async (how) => client.call(API.drainWorker, { path, ...how }), options);
-  print(
-    options.output,
-    { ...state, only_here: stranded ?? null },
-    () => `${printable(worker)} in ${region} is drained\n`,
-  );
+  print(options.output, { ...state, ...effect }, () => `${printable(worker)} in ${region} is drained\n`);
+}
+
+async function drainSelf(options: DrainFlags): Promise<void> {
+  const own = await ownAgent(options);
+  // A host that shuts down has no time to spare, and nobody who could cancel.
+  if (options.dryRun === true || isOnTerminal()) {
+    const { self: name = "" } = await own.call(API.listWorkers);
+    const { region, worker, apps = [] } = await own.call(API.getWorker, { path: { name }, query: { apps: true } });
+    const effect = await effectOf(async () => own, apps, { region, worker });
+    if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
+    await announce(options, { region, worker }, effect);
+  }
+  const state = await drainWith(async (how) => own.call(API.drainHost, how), options);
+  print(options.output, state, () => `${printable(state.worker)} is drained for its shutdown\n`);
 }
 
 async function resume(name: string | undefined, options: Flags & { readonly adopt?: boolean }): Promise<void> {

@@ -67,6 +67,7 @@ patina config check /etc/patina/iad.toml
 patina agent --config /etc/patina/iad.toml
 patina workers list --region iad
 patina workers drain iad-2 --wait
+patina workers drain iad-2 --dry-run
 patina workers resume iad-2
 patina workers remove iad-3 --region iad --revoke
 patina workers remove global-2 --global --revoke

@@ -54,7 +54,7 @@ export function withoutYesDry<Flags extends DestructiveFlags>(flags: Flags): Fla
 export async function planned({ dryRun, yes }: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
   note([pc.bold("Plan:"), ...plan.map((line) => `  ${line}`)].join("\n"));
   if (dryRun === true) return false;
-  if (yes !== true && process.stdin.isTTY && process.stderr.isTTY) await countDown();
+  if (yes !== true) await countDownOnTerminal("--yes");
   onInterrupt(UNDER_WAY);
   return true;
 }
@@ -67,9 +67,16 @@ export async function confirmed(flags: DestructiveFlags, plan: readonly string[]
   return false;
 }
 
-async function countDown(): Promise<void> {
+export function isOnTerminal(): boolean {
+  return process.stdin.isTTY && process.stderr.isTTY;
+}
+
+export async function countDownOnTerminal(skippedBy: string): Promise<void> {
+  if (!isOnTerminal()) return;
   for (let left = COUNTDOWN_SECONDS; left > 0; left--) {
-    process.stderr.write(`\r${pc.yellow(`This starts in ${left} s.`)} Ctrl-C cancels it, and --yes skips the wait. `);
+    process.stderr.write(
+      `\r${pc.yellow(`This starts in ${left} s.`)} Ctrl-C cancels it, and ${skippedBy} skips the wait. `,
+    );
     await delay(1000);
   }
   process.stderr.write("\n");

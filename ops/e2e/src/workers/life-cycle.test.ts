@@ -67,6 +67,12 @@ describe("a worker", { timeout: 150_000 }, () => {
     await patina("checkpoint", "create", "--region", "iad");
     const before = new Date(fleet.nowMs()).toISOString();
     const drained = machinesOn(host);
+    for (const which of [["iad-2"], ["--agent", `unix:${host.socket}`]]) {
+      expect(await patina("workers", "drain", ...which, "--dry-run")).toMatch(
+        /^1 app runs nowhere else: lone\n1 Consul name would end for callers in iad: lone.service.consul/,
+      );
+    }
+    expect(await patina("workers")).toMatch(/iad +iad-2 +running +yes/);
     const { stderr } = await fleet.patina("workers", "drain", "iad-2", ...WAIT);
     expect(stderr).toContain("1 app runs nowhere else: lone");
     for (const at of ["global-1", "iad-1", "iad-2", "iad-3"]) expect(await listed("lone", at)).toEqual([]);
@@ -194,7 +200,11 @@ test("a region is drained only with --force while apps run nowhere else, and its
   ]);
   expect(await listed("lone")).toHaveLength(1);
   const drained = machinesOn(...fleet.hosts("iad"));
-  await patina("region", "drain", "iad", "--force", ...WAIT);
+  const { status, stderr } = await fleet.patina("region", "drain", "iad", "--force", ...WAIT);
+  expect([status, stderr]).toEqual([
+    EXIT.ok,
+    expect.stringMatching(/would end for callers in iad: .*web.service.consul/),
+  ]);
   expect(await listed("lone")).toEqual([]);
   fleet.machines.die(drained);
   await staysRight(["lone"]);
@@ -203,6 +213,16 @@ test("a region is drained only with --force while apps run nowhere else, and its
   await patina("region", "resume", "iad");
   fleet.machines.revive(drained);
   await staysRight(["lone"]);
+}, 150_000);
+
+test("a drain that no router confirms is ordered, but its wait fails", async () => {
+  await fleet.host("global-1").stop();
+  const { status, stderr } = await fleet.patina("workers", "drain", "fra-1", ...WAIT, "--timeout", "1s");
+  expect([status, stderr]).toEqual([EXIT.unreachable, expect.stringContaining("no router has confirmed")]);
+  const waiting = patina("workers", "drain", "fra-1", ...WAIT);
+  await fleet.host("global-1").start();
+  expect(await waiting).toContain("is drained");
+  await patina("workers", "resume", "fra-1");
 }, 150_000);
 
 test("a drain of a worker behind a cut reaches the others, and the wait names that worker", async () => {

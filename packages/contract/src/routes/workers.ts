@@ -24,6 +24,10 @@ const DRAINING = {
 const progress = () => ({
   listing: strings().optional().describe("With `wait_ms`: agents that still list machines."),
   unasked: strings().optional().describe("Agents that cannot be asked, each with the reason."),
+  unconfirmed: z
+    .literal(true)
+    .optional()
+    .describe(`No router could be asked, so other regions may still list machines. ${NEWER}`),
   silent: z
     .object({ apis: strings(), path: z.string() })
     .optional()

@@ -2,3 +2,4 @@
 export { DataDir } from "./data-dir.js";
 export { looksWritable, whyUnwritable } from "./disk-probe.js";
 export { StandIn } from "./stand-in.js";
+export { noteWait, readWait, type Wait } from "./waiting-note.js";

@@ -13,6 +13,7 @@ export { type Installed, installMachine } from "./hosts/install.js";
 export { machineFileOf, readMachineFile } from "./hosts/machine-file.js";
 export { beginRound, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "./hosts/rotation.js";
 export { createJoinToken, prepareSigner } from "./hosts/signers.js";
+export { watchStart } from "./hosts/start-watch.js";
 export { hasSystemd, installRegisterFlags, startService, unitsOf, USUAL } from "./hosts/systemd.js";
 export { home, PROGRAMS } from "./programs.js";
 export {

@@ -2,6 +2,7 @@
 import type { AppError } from "@patina/base";
 import type { ObjectStore } from "@patina/checkpoint";
 import type { DataDir } from "@patina/data-dir";
+import { noteWait, type Wait } from "@patina/data-dir";
 import type { Credentials } from "@patina/security";
 import type { SqliteStore } from "@patina/store";
 import { systemNow } from "@patina/system";
@@ -30,6 +31,12 @@ export async function restoreIfNecessary(
   let damageAtStart: string | undefined;
   let whyUnread: string | undefined;
   const { store, key_file: keyFile } = config.checkpoint ?? {};
+  let isNoted = true; // An earlier process may have left its note.
+  const note = (wait?: Wait): void => {
+    if (isNoted || wait !== undefined) noteWait(config.node_dir, wait);
+    isNoted = wait !== undefined;
+  };
+  note();
   const generation = await prepareOrWait({
     objects: store === undefined ? undefined : await openStore({ store, keyFile }, { readsKeyLater: true }),
     cluster: config.cluster.name,
@@ -40,6 +47,8 @@ export async function restoreIfNecessary(
     bootstrap: config.checkpoint?.bootstrap ?? true,
     wallMs: () => systemNow().wallMs,
     lookWithinMs: LOOK_WITHIN_MS,
+    onWaiting: note,
+    onProgress: () => note(),
     onRestored: (from) => (restored = from),
     onUnread: (reason) => (whyUnread = reason),
     say: (message, details) => log.warn(details, message),
@@ -47,7 +56,7 @@ export async function restoreIfNecessary(
       damageAtStart = reason;
       log.error({ reason }, "a checkpoint is damaged and cannot be used");
     },
-  });
+  }).finally(note);
   return { generation, damageAtStart, whyUnread, restored };
 }
 

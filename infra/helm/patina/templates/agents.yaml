@@ -93,8 +93,8 @@ spec:
             - { name: gossip-udp, containerPort: 7946, protocol: UDP }
           # Kubernetes stops a pod while its Services still lead there. Node waits, since the action `sleep` needs Kubernetes 1.30.
           lifecycle: { preStop: { exec: { command: [node, -e, "setTimeout(() => {}, 5000)"] } } }
-          # The port opens only after a restore, which gets half an hour.
-          startupProbe: { httpGet: { path: /livez, port: api }, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 900 }
+          # The port opens only after a restore, or a wait for the store. Both may take any time, as under systemd, so this never gives up.
+          startupProbe: { httpGet: { path: /livez, port: api }, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2147483647 }
           # Longer than the agent's own watchdog, which leaves a report.
           livenessProbe: { httpGet: { path: /livez, port: api }, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 9 }
           readinessProbe: { httpGet: { path: /readyz, port: api }, periodSeconds: 2, timeoutSeconds: 2 }

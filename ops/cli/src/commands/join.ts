@@ -65,7 +65,7 @@ export function addJoin(program: Command): void {
     .addOption(
       new Option(
         "--wait <time>",
-        "with URLs: how long to wait for signers, for the clock, and for a name or an address that a member still has",
+        "how long the agent may wait for its store; with URLs also for signers, the clock, and a name or an address that a member still has",
       )
         .argParser(duration)
         .default(WAIT_MS, "5m"),
@@ -101,7 +101,8 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   if (!start) return;
   if (hasSystemd()) {
     note("Starting the agent. It may wait for the cluster's data, or for a former host to give up its name.");
-    const service = startService(cluster, { etc, data }, { isNew, registrar }, process.env);
+    const patience = { waitMs: flags.wait, tell: note };
+    const service = await startService(cluster, { etc, data }, { isNew, registrar }, process.env, patience);
     note(`${service} ${await standingOf(resolve(data, cluster, "api.sock"))}`);
     if (registrar !== "none") note(`\`journalctl -u patina-register@${cluster}\` has the registrar's log.`);
     return;

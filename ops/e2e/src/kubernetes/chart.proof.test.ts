@@ -37,6 +37,7 @@ test.each([
   ],
   ["extraVolumeMounts[0].name=key", /schema[^]*mountPath/],
   ["cluster=global", /terminationGracePeriodSeconds: 30[^]*name: agent[^]*preStop: \{ exec: \{ command: \[node, /],
+  ["replicas=1", /startupProbe: .*failureThreshold: 2147483647 /],
   ["memoryMiB=1024", /memoryMiB must be at least 2048/],
   ["cluster=global,registrar.name=east", /The registrar belongs to a region/],
   ["image=", /Set image/],

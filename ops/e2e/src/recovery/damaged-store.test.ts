@@ -1,10 +1,11 @@
 /** Real agents and a damaged store: they wait or copy from a member, `patina status` says so, and a running region repairs the damage. */
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { PatinaClient } from "@patina/api/client";
 import { EXIT, must } from "@patina/base";
 import { chunkKeyOf, listCheckpoints, openObjectStore, readChain, readManifest } from "@patina/checkpoint";
+import { watchStart } from "@patina/provisioning";
 import { type Fleet, type Host, outputOf, succeeds, until } from "@patina/testkit";
 import { beforeAll, expect, test, vi } from "vitest";
 import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
@@ -124,8 +125,15 @@ test("a flipped bit in the delta with a revocation keeps a lost region waiting, 
   expect(status).toMatch(/iad +0 of 2 +\? +[^\n]* ago/);
   expect([await accepts(first, token), first.failures]).toEqual([false, []]);
 
+  // `patina join` follows a start like this, while systemd holds it back.
+  const [told, started] = [[] as string[], untilReady()];
+  const patience = { waitMs: 1000, tell: (text: string) => void told.push(text) };
+  expect(await watchStart(started, first.nodeDir, patience)).toMatchObject({ code: "not-ready" });
+  expect(told).toEqual([expect.stringMatching(/waits for its store: [^]*patina region restore/)]);
+
   chunks.forEach(flipBit);
-  await untilReady();
+  expect(await watchStart(started, first.nodeDir, { ...patience, waitMs: Infinity })).toBeUndefined();
+  expect(existsSync(`${first.nodeDir}.waiting`)).toBe(false);
   await expectRows(fleet, "iad");
   expect([await accepts(first, token), await accepts(second, token), await generationAt(first)]).toEqual([
     false,

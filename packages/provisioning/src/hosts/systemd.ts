@@ -1,13 +1,15 @@
 /** Starts an agent and its companions with systemd, by the units that come with Patina. They run the programs of this installation with this Node. */
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { chmodSync, chownSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { promisify } from "node:util";
 import { AppError, messageOf } from "@patina/base";
 import { loadConfig } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { writePublic, writeSecret } from "@patina/system";
 import { home } from "../programs.js";
 import type { Directories } from "./install.js";
+import { type Patience, watchStart } from "./start-watch.js";
 import { dropInText, writingKeys, writtenDirs } from "./unit-paths.js";
 
 const UNITS = "/etc/systemd/system";
@@ -78,14 +80,15 @@ function unitOf(name: string, instance: string, start: readonly string[]): Unit 
 
 /**
  * Starts the host's units, now and after each boot, and returns when the agent has started. A running agent loads new keys itself, so only
- * a new configuration restarts it. Needs root.
+ * a new configuration restarts it. Needs root. Throws `not-ready` if the agent waits too long for its store; all units then start after it.
  */
-export function startService(
+export async function startService(
   cluster: string,
   { etc, data }: Directories,
   changes: Changes,
   env: NodeJS.ProcessEnv,
-): string {
+  patience: Patience,
+): Promise<string> {
   if (etc !== USUAL.etc || data !== USUAL.data) {
     throw new AppError("bad-request", `Patina's units use ${USUAL.etc} and ${USUAL.data}`, {
       hint: "For other directories add --no-start, and run `patina agent --config FILE` from a unit of your own.",
@@ -93,6 +96,7 @@ export function startService(
   }
   let [{ service }] = unitsOf(cluster, changes);
   const agent = service;
+  let waiting: AppError | undefined;
   const written = writtenDirs(loadConfig(join(etc, `${cluster}.toml`), env, writingKeys));
   try {
     const hasNewPaths = installDropIn(agent, dropInText(written, [dirname(process.execPath), resolve(home)]));
@@ -107,7 +111,9 @@ export function startService(
     for (const unit of units) {
       ({ service } = unit);
       execFileSync("systemctl", ["enable", service], { stdio: "ignore" });
-      execFileSync("systemctl", unit.start);
+      if (service === agent) waiting = await startAgent(unit, join(data, cluster, "node"), patience);
+      // The other units are ordered after the agent, so their start would wait with it.
+      else execFileSync("systemctl", waiting === undefined ? unit.start : ["--no-block", ...unit.start]);
     }
   } catch (cause) {
     throw new AppError("config-invalid", `cannot start ${service}: ${messageOf(cause)}`, {
@@ -115,7 +121,14 @@ export function startService(
       hint: `Run this as root. \`journalctl -u ${service}\` has its log.`,
     });
   }
+  if (waiting !== undefined) throw waiting;
   return agent;
+}
+
+/** The unit's start goes on without the `systemctl` that has asked for it. */
+async function startAgent({ start }: Unit, nodeDir: string, patience: Patience): Promise<AppError | undefined> {
+  const started = promisify(execFile)("systemctl", start);
+  return watchStart(started, nodeDir, patience).finally(() => started.child.kill());
 }
 
 /** True if it replaces another text. The first one waits for the next restart, so that a renewal of keys restarts no agent of an earlier release. */

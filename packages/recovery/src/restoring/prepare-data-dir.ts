@@ -45,7 +45,7 @@ import {
   restoreDataDir,
   quarantineDataDir,
 } from "@patina/checkpoint";
-import { DataDir } from "@patina/data-dir";
+import { DataDir, type Wait } from "@patina/data-dir";
 import { generationIn, keepDroppedRows, revokedIn, revokeIn, salvage } from "@patina/store";
 import { newNodeId, whyUnreachable } from "@patina/system";
 import { adoptChain } from "./adopt-chain.js";
@@ -79,6 +79,8 @@ export interface Start {
   readonly onRestored?: (restored: Restored) => void;
   /** The newest state cannot be restored, so the node copies from a member. */
   readonly onDamaged?: (reason: string) => void;
+  /** The node cannot start yet, and will try again. */
+  readonly onWaiting?: (wait: Wait) => void;
   /** Receives each step with its reason, for the log. */
   readonly say: (message: string, details: Readonly<Record<string, string | number>>) => void;
   readonly onProgress?: OnProgress;
@@ -94,6 +96,8 @@ const ASK_SEEDS_AFTER_MS = 15_000;
 const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
 
 const FIRST_GENERATION = 1;
+const NO_SEED_HINT =
+  "No seed has told this node the region's generation. If a member runs, add it to gossip.seeds: the node then copies its data instead.";
 
 /**
  * Returns the generation for a node without data. Throws `data-dir-in-use`, `disk-full`, `checkpoint-damaged`, `store-foreign`, and
@@ -140,11 +144,9 @@ export async function prepareDataDir(start: Start): Promise<number> {
       if (atSeeds !== undefined && atSeeds >= named) return beginUnread(start, atSeeds, "empty", details);
       if (!needsStore)
         return beginUnread(start, present ?? FIRST_GENERATION, present === undefined ? "empty" : "as it is", details);
-      const hint =
-        code === "object-store-moved"
-          ? (asAppError(thrown).hint ?? "")
-          : "No seed has told this node the region's generation. If a member runs, add it to gossip.seeds: the node then copies its data instead.";
+      const hint = code === "object-store-moved" ? (asAppError(thrown).hint ?? "") : NO_SEED_HINT;
       say("cannot read checkpoints: this node has no usable data, and waits for the store", { ...details, hint });
+      start.onWaiting?.({ ...details, hint });
       await delay(pauseMs);
     }
   }

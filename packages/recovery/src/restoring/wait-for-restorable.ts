@@ -33,6 +33,7 @@ export async function prepareOrWait(start: Start, pause: (ms: number) => Promise
       if (!isDamage(thrown)) throw thrown;
       const { code, message: reason, hint = "" } = thrown;
       start.say("this node has no usable data, and waits rather than start with a loss", { code, reason, hint });
+      start.onWaiting?.({ code, reason, hint });
       watch.onFailed(reason, systemNow().monotonicMs - beganMs);
       const tryAfterMs = Math.min(LOOK_AFTER_MS.min * 2 ** tries, TRY_AFTER_MS_MAX);
       for (let waitedMs = 0; !(await watch.hasNews()) && waitedMs < tryAfterMs;) {

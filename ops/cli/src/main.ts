@@ -3,12 +3,14 @@ import { asAppError, ERRORS, EXIT } from "@patina/base";
 import { waitForFarAddresses } from "@patina/system";
 import { CommanderError } from "commander";
 import { pc } from "./colours.js";
+import { withObviousMeaning } from "./help/guesses.js";
 import { note } from "./output.js";
 import { programFor } from "./program.js";
 import { withCommentsAsSql } from "./sql-comments.js";
 
 waitForFarAddresses();
-const program = await programFor(process.argv[2]);
+const argv = withObviousMeaning(withCommentsAsSql(process.argv));
+const program = await programFor(argv[2]);
 
 // A reader that closes the pipe early (`| head`) must not end a restore that is under way.
 process.stdout.on("error", (thrown: NodeJS.ErrnoException) => {
@@ -18,7 +20,7 @@ process.stdout.on("error", (thrown: NodeJS.ErrnoException) => {
 process.stderr.on("error", () => undefined);
 
 try {
-  await program.parseAsync(withCommentsAsSql(process.argv));
+  await program.parseAsync(argv);
 } catch (thrown) {
   process.exitCode = report(thrown);
 }

@@ -5,6 +5,7 @@ import { addCommands } from "./commands.js";
 import { refuseTwoRegions } from "./commands/region-option.js";
 import { commandsIn } from "./help/command-tree.js";
 import { examplesText } from "./help/examples.js";
+import { withGuess } from "./help/guesses.js";
 import { note } from "./output.js";
 
 const { version } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8")) as {
@@ -16,17 +17,17 @@ Exit status: 0 done · 1 failed · 2 usage · 3 not there · 4 unreachable · 5 
 20–41 an object store or its key, a status each (ops/guide/reference/errors.md)`;
 
 /** With a known first `word`, the program has only that command. */
-export async function programFor(word: string | undefined): Promise<Command> {
+export async function programFor(word: string | undefined, complain: (text: string) => void = note): Promise<Command> {
   const program = new Command("patina")
     .description("Patina, a regional cluster control plane: where does each app run?")
     .version(version)
-    .configureOutput({ outputError: (text) => note(text.trimEnd()) })
     .showSuggestionAfterError()
     // Commander exits with 1 for usage errors. This command has its own exit status for them.
     .exitOverride();
   await addCommands(program, word);
   for (const command of commandsIn(program)) {
     refuseTwoRegions(command);
+    command.configureOutput({ outputError: (text) => complain(withGuess(command, text.trimEnd())) });
     command.addHelpText("after", () => examplesText(command));
   }
   return program.addHelpText("after", STATUS_HELP);

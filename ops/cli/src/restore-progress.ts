@@ -11,8 +11,10 @@ export interface RestoreProgress {
 
 const LINE_EVERY_MS = 1000;
 
-export function restoreProgress(output: OutputFormat): RestoreProgress {
-  return process.stderr.isTTY && output === "table" ? new Bar() : new Lines();
+/** A dry run's table is for a person, also in a pipe, and lines of JSON would bury it. */
+export function restoreProgress(output: OutputFormat, isDryRun: boolean): RestoreProgress {
+  if (output === "table" && process.stderr.isTTY) return new Bar();
+  return output === "table" && isDryRun ? { show: () => undefined, end: () => undefined } : new Lines();
 }
 
 /** Null until the first further bytes arrive, since the first report may include bytes of an earlier attempt. */

@@ -31,6 +31,7 @@ export type ShareReason =
   | "last-resort"
   | "not-needed"
   | "lost"
+  | "returning"
   | "unheard"
   | "none-passes";
 
@@ -40,7 +41,8 @@ export const SHARE_TEXTS: Readonly<Record<ShareReason, string>> = {
   "for-lost": "it takes a part of a lost region's traffic",
   "last-resort": "no live region has a passing machine",
   "not-needed": "nearer regions have enough passing machines",
-  lost: "it is lost, or has been back for less than a minute",
+  lost: "it is lost",
+  returning: "it has been back for less than a minute",
   unheard: "its machines are only known from earlier",
   "none-passes": "none of its machines passes",
 };
@@ -122,7 +124,7 @@ function seat(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<Regio
 }
 
 function whyUnseated({ contact, passing, isUnheard }: Tally): ShareReason {
-  if (contact !== undefined) return "lost";
+  if (contact !== undefined) return contact;
   if (passing === 0) return "none-passes";
   return isUnheard ? "unheard" : "not-needed";
 }

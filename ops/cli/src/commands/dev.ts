@@ -74,6 +74,7 @@ async function dev(flags: DevFlags): Promise<void> {
     if (problem !== undefined) process.exitCode = EXIT.findings;
     if (flags.once === true) return;
     note(pc.dim("Ctrl-C stops the fleet; its state stays."));
+    fleet.supervisor.tellRestarts(note);
     await interrupted.promise;
   } finally {
     note("stopping…");

@@ -39,19 +39,20 @@ async function explain(app: string, options: CommonOptions & { near?: string; ta
   if (explained.verdict.result === "unknown") process.exitCode = EXIT.unreachable;
 }
 
+/** The answer comes first, and then what each tier knows. */
 function text({ app, verdict, router, regions, shares }: Explained): string {
   const { result, complete, missing } = verdict;
   const lines = [
     `${pc.bold(printable(app))}: ${result}${complete ? "" : " (incomplete)"}; asked ${router.asks.join(", ") || "nobody"}`,
     ...missing.map(({ region, reason }) => `${pc.yellow("missing")} ${region}: ${reason}`),
-    `router ${router.node.slice(0, 8)}: ${router.synced ? "synced" : pc.yellow("not synced")}, ${router.peers} peers`,
     "",
-    pc.bold("index and map"),
-    indexText(router),
+    ...notPassingText(regions),
+    ...sharesText(shares),
     pc.bold("regions"),
     regionsText(regions),
-    ...sharesText(shares),
-    ...notPassingText(regions),
+    pc.bold("index and map"),
+    indexText(router),
+    `router ${router.node.slice(0, 8)}: ${router.synced ? "synced" : pc.yellow("not synced")}, ${router.peers} peers`,
   ];
   for (const { region, app: of, reason } of router.quarantine) {
     lines.push(`${pc.red("quarantined")} ${printable(of ?? "(heartbeat)")} in ${region}: ${reason}`);

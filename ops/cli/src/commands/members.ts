@@ -54,10 +54,14 @@ async function evict(
 async function members(options: CommonOptions & { region?: string; global?: boolean }): Promise<void> {
   const fleet = await fleetOf(options);
   const documents: MembersDocument[] = [];
+  const names = new Map<string, string>();
   for (const cluster of clustersOf(fleet, options)) {
     try {
       const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
       documents.push(await client.call(API.listMembers));
+      const named =
+        cluster === "global" || options.output === "json" ? undefined : await client.callIfThere(API.listWorkers);
+      for (const { node, worker } of named?.workers ?? []) names.set(node, worker);
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;
       note(`missing ${cluster}: ${messageOf(thrown)}`);
@@ -73,10 +77,18 @@ async function members(options: CommonOptions & { region?: string; global?: bool
         evicted.includes(member.nodeId) ? pc.dim(`${member.state}, evicted`) : stateText(member.state),
         member.address,
         member.meta.api,
+        names.get(member.nodeId),
       ]),
-    ...unheard.map(({ nodeId }) => [cluster.name, nodeId.slice(0, 8), stateText("unheard"), null, null]),
+    ...unheard.map(({ nodeId }) => [
+      cluster.name,
+      nodeId.slice(0, 8),
+      stateText("unheard"),
+      null,
+      null,
+      names.get(nodeId),
+    ]),
   ]);
-  print(options.output, documents, () => renderTable(["cluster", "node", "state", "gossip", "api"], rows));
+  print(options.output, documents, () => renderTable(["cluster", "node", "state", "gossip", "api", "worker"], rows));
   for (const { cluster, self } of documents)
     note(pc.dim(`${cluster.name}: generation ${cluster.generation}, as seen by ${self.nodeId.slice(0, 8)}`));
 }

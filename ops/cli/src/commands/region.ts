@@ -148,7 +148,7 @@ async function run(
   const found = await fleetOf(options);
   const fleet =
     store === undefined ? found : { ...found, checkpoints_by_cluster: { [cluster]: store }, successors: {} };
-  const progress = restoreProgress(output);
+  const progress = restoreProgress(output, dryRun === true);
   const result = await procedure({
     fleet,
     cluster,

@@ -3,6 +3,8 @@ import { agentsOfCluster, entranceOf, type Fleet } from "@patina/operator";
 import type { RestoredCluster, RestorePlan } from "@patina/recovery";
 import { counted, renderTable } from "../output.js";
 
+const NO_ROWS = "none";
+
 /** What an operator has to know before the restore begins. From outside the fleet's network, a silent agent may well run. */
 export function intentOf(plan: RestorePlan, fleet: Fleet): string[] {
   const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
@@ -16,10 +18,16 @@ export function intentOf(plan: RestorePlan, fleet: Fleet): string[] {
   return [
     `reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`,
     ...restart,
-    ...(running.length === 0 ? [] : [`take back at least these rows: ${countsText(changed)}`]),
+    ...(running.length === 0 ? [] : [takenBackText(countsText(changed))]),
     `leave these rows: ${countsText(rows)}`,
     ...(damaged.length === 0 ? [] : [`give up ${counted(damaged.length, "damaged checkpoint")}`]),
   ];
+}
+
+function takenBackText(rows: string): string {
+  return rows === NO_ROWS
+    ? "take back any writes since; no changed row was found"
+    : `take back at least these rows: ${rows}`;
 }
 
 /** For a run that found the agents in the generation of an earlier, interrupted run. */
@@ -81,7 +89,7 @@ export function rolledBackText(result: RestoredCluster, took: string): string {
 
 function countsText(counts: Readonly<Record<string, number>>): string {
   const own = Object.entries(counts).filter(([table]) => !table.startsWith("_patina_"));
-  return own.map(([table, rows]) => `${table} ${rows}`).join(", ") || "none";
+  return own.map(([table, rows]) => `${table} ${rows}`).join(", ") || NO_ROWS;
 }
 
 function remarks({ merged, damaged, takenAt }: RestoredCluster): string {

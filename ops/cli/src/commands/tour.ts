@@ -194,9 +194,12 @@ class Tour {
 
   async #timed<T>(what: string, work: () => Promise<T>): Promise<T> {
     const began = systemNow().monotonicMs;
-    const result = await work();
-    const took = seconds(systemNow().monotonicMs - began);
-    printText(`${String(++this.#step).padStart(2)}. ${what} ${pc.dim(`(${took})`)}\n`);
+    printText(`${String(++this.#step).padStart(2)}. ${what} `);
+    const result = await work().catch((thrown: unknown) => {
+      printText(`${pc.red("failed")}\n`);
+      throw thrown;
+    });
+    printText(`${pc.dim(`(${seconds(systemNow().monotonicMs - began)})`)}\n`);
     return result;
   }
 

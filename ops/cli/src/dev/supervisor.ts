@@ -1,8 +1,8 @@
 /** Runs a local fleet, as systemd would on real hosts: one process per agent, restarted if it exits on its own. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
+import { closeSync, existsSync, openSync, readFileSync, statSync } from "node:fs";
 import { PatinaClient } from "@patina/api/client";
-import { AppError, must } from "@patina/base";
+import { AppError, messageOf, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { PROGRAMS } from "@patina/provisioning";
 import type { Layout, PlacedAgent } from "./layout.js";
@@ -25,6 +25,7 @@ interface Child {
 export class Supervisor {
   readonly #children: ReadonlyMap<string, Child>;
   #isStopping = false;
+  #tell: ((text: string) => void) | undefined;
 
   constructor({ agents }: Layout) {
     this.#children = new Map(
@@ -37,6 +38,11 @@ export class Supervisor {
     return [...this.#children.values()].map(({ agent, wanted, process }) => {
       return { name: agent.name, cluster: agent.cluster, wanted, pid: process?.pid ?? null };
     });
+  }
+
+  /** From now on, tells of each agent that ends by itself, and of its return. */
+  tellRestarts(tell: (text: string) => void): void {
+    this.#tell = tell;
   }
 
   start(name: string): void {
@@ -103,16 +109,29 @@ export class Supervisor {
       child.process = undefined;
       if (child.wanted === "stopped" || this.#isStopping) return;
       child.failure = `${agent.name} ended (${signal ?? `status ${status}`}): ${lastLines(agent.log)}`;
+      this.#tell?.(`${agent.name} ended (${signal ?? `status ${status}`}), and starts again`);
       setTimeout(() => {
-        if (child.wanted === "running" && child.process === undefined && !this.#isStopping) this.#spawn(child);
+        if (child.wanted === "running" && child.process === undefined && !this.#isStopping) this.#restart(child);
       }, RESTART_AFTER_MS);
     });
+  }
+
+  #restart(child: Child): void {
+    const [{ name, log }, tell] = [child.agent, this.#tell];
+    const logged = existsSync(log) ? statSync(log).size : 0;
+    this.#spawn(child);
+    if (tell === undefined) return;
+    this.#readyOne(child)
+      .then(() => tell(`${name} is ready again${originIn(readFileSync(log).subarray(logged).toString())}`))
+      .catch((thrown: unknown) =>
+        child.wanted === "running" && !this.#isStopping ? tell(messageOf(thrown)) : undefined,
+      );
   }
 
   async #readyOne(child: Child): Promise<void> {
     const client = new PatinaClient(child.agent.api, { timeoutMs: 1000 });
     child.failure = undefined;
-    for (let waitedMs = 0; waitedMs < READY_WITHIN_MS; waitedMs += POLL_MS) {
+    for (let waitedMs = 0; waitedMs < READY_WITHIN_MS && child.wanted === "running"; waitedMs += POLL_MS) {
       if (child.failure !== undefined) throw new AppError("agent-unreachable", child.failure);
       const readiness = await client.call(API.getReadiness).catch(() => undefined);
       if (readiness?.ready === true) return;
@@ -131,6 +150,13 @@ export class Supervisor {
     clearTimeout(late);
     must(child.process === undefined ? true : undefined, `${child.agent.name} has ended`);
   }
+}
+
+/** Where an agent has got its data, by the log of its start. */
+function originIn(log: string): string {
+  const line = log.split("\n").findLast((it) => it.includes("this node starts from a checkpoint"));
+  const checkpoint = /"checkpoint":"([^"]+)"/.exec(line ?? "")?.[1];
+  return checkpoint === undefined ? "" : `: it has restored itself from checkpoint ${checkpoint}`;
 }
 
 /** The last lines of an agent's log, which say why it exited. */

@@ -1,0 +1,55 @@
+/** Leads from a guessed command to the real one. Nothing that changes a fleet runs by a guess. */
+import type { Command } from "commander";
+import { listedIn, pathOf } from "./command-tree.js";
+
+/** By the real commands, the words that users of other programs try. */
+const GUESSES: Readonly<Record<string, string>> = {
+  "apps list": "ls list get ps services service catalog",
+  "apps resolve APP": "get machines machine instances endpoints pods lookup",
+  "apps explain APP": "describe inspect why",
+  "workers list": "ls list get nodes node hosts host servers",
+  "workers drain": "cordon maint maintenance",
+  "workers resume": "uncordon undrain",
+  "workers remove": "rm delete evict leave",
+  "checkpoint create": "backup snapshot save",
+  "checkpoint list": "backups snapshots",
+  status: "top health info doctor regions",
+  timeline: "logs log changes audit",
+  query: "sql select machines",
+  ui: "top web dashboard",
+  "fleet init": "install setup",
+  dev: "start up",
+};
+const SHOWN_MAX = 4;
+/** A shorter word begins too many commands. */
+const PREFIX_CHARS_MIN = 4;
+
+/** The words with which a command that only reads is meant beyond doubt. */
+export function withObviousMeaning(argv: readonly string[]): string[] {
+  const [node = "", script = "", first = "", ...rest] = argv;
+  if (first === "version") return [node, script, "--version", ...rest];
+  const isBare = (rest[0] ?? "-").startsWith("-") && !rest.includes("--help") && !rest.includes("-h");
+  return ["apps", "workers"].includes(first) && isBare ? [node, script, first, "list", ...rest] : [...argv];
+}
+
+/** Commander compares only spellings, and only among siblings: for `restore` it suggests `revoke`. */
+export function withGuess(command: Command, error: string): string {
+  const [word = ""] = command.args;
+  const unknown = `error: unknown command '${word}'`;
+  if (!error.startsWith(unknown)) return error;
+  const meant = meantBy(command, word.toLowerCase()).slice(0, SHOWN_MAX);
+  const said = meant.length === 0 ? error : `${unknown}\nDid you mean:${meant.map((it) => `\n  ${it}`).join("")}`;
+  return `${said}\n\`${pathOf(command)} --help\` lists the commands.`;
+}
+
+function meantBy(command: Command, word: string): string[] {
+  const below = (parent: Command): Command[] => listedIn(parent).flatMap((child) => [child, ...below(child)]);
+  const pathsOf = (isMeant: (name: string) => boolean): string[] =>
+    below(command).flatMap((it) => (isMeant(it.name()) ? pathOf(it) : []));
+  const guessed = Object.entries(GUESSES)
+    .flatMap(([real, words]) => (words.split(" ").includes(word) ? `patina ${real}` : []))
+    .filter((path) => path.startsWith(`${pathOf(command)} `));
+  const named = pathsOf((name) => name === word || `${name}s` === word || (word === "ls" && name === "list"));
+  const found = [...new Set([...guessed, ...named])];
+  return found.length > 0 || word.length < PREFIX_CHARS_MIN ? found : pathsOf((name) => name.startsWith(word));
+}

@@ -165,7 +165,7 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
   test("the timeline has that restore and the changed apps", async () => {
     await page.keyboard.type("gt");
     await expectTitle(/What changed in the last hour/);
-    await expectText(/restore\s+[^]*change\s+ads-\d+\s+1 started/);
+    await expectText(/restore\s+[^]*change\s+ads-\d+\s+1 started[^]*\d+ more changes/);
     await inspect("timeline");
     await page.click("button >> text=Operations");
     await page.click("text=Last day");

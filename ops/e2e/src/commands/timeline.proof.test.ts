@@ -25,7 +25,10 @@ test("it has a deploy, a drain, a worker that flaps and a lost region", LONG, as
     await expect.poll(shown(fleet), SOON).toMatch(/return worker iad-2 +after \d+ s/);
   }
   await expect.poll(shown(fleet), SOON).toMatch(/global +down region fra +lost by the routers; not back/);
-  expect(await fleet.patina("timeline")).toMatchObject({ status: 4, stderr: expect.stringContaining("missing fra") as unknown });
+  expect(await fleet.patina("timeline")).toMatchObject({
+    status: 4,
+    stderr: expect.stringContaining("missing fra") as unknown,
+  });
   await fleet.host("fra-1").start();
   await expect.poll(shown(fleet), SOON).toMatch(/return region fra/);
   const all = await outputOf(fleet.patina("timeline"));

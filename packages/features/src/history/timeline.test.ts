@@ -47,12 +47,22 @@ test("beyond its limits it says at least, and many apps hide no outage", async (
     "at least 2 started",
     "no answer; not back",
   ]);
-  expect(merged).toMatchObject({ more: { app: 23 }, gaps: [{ reason: expect.stringContaining("latest 50") as unknown }] });
+  expect(merged).toMatchObject({
+    more: { app: 23 },
+    gaps: [{ reason: expect.stringContaining("latest 50") as unknown }],
+  });
 });
 
 test("a group that flaps, and of which some are back", () => {
   const [names, times] = [["a", "b", "c", "d", "e"], { firstMs: 0, downMs: 8 * MINUTE, lastMs: 9 * MINUTE }];
-  const entries = outageEntries("iad", "worker", { key: "k", names, away: ["a"], isStopped: false, times: 3, ...times });
+  const entries = outageEntries("iad", "worker", {
+    key: "k",
+    names,
+    away: ["a"],
+    isStopped: false,
+    times: 3,
+    ...times,
+  });
   expect(entries.map(({ action, subject, detail }) => `${action} ${subject}: ${detail}`)).toEqual([
     "return workers b, c, d and 1 more: the last after 60 s",
     "down workers a, b, c and 2 more: no answer; 3 times in 8 min; 1 not back",

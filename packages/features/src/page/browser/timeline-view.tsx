@@ -17,6 +17,9 @@ const FILTERS = {
 } as const satisfies Record<string, readonly TimelineEntry["kind"][]>;
 /** Of each kind. */
 const ENTRIES_MAX = 200;
+/** Among other kinds, so many apps in a row are shown. A large deploy would otherwise push an outage off the screen. */
+const APPS_IN_A_ROW_MAX = 5;
+const GAPS_NAMED_MAX = 3;
 const POLL_EVERY_MS = 5000;
 
 export function TimelineView(props: { since: string | null }): JSX.Element {
@@ -29,7 +32,10 @@ export function TimelineView(props: { since: string | null }): JSX.Element {
   const leftOut = kinds.reduce((sum, kind) => sum + (more[kind] ?? 0), 0);
   const notes = [
     ...(leftOut > 0 ? [`At least ${number(leftOut)} earlier ones are left out.`] : []),
-    ...gaps.map(({ cluster, reason }) => `Changes of apps in ${cluster} may be missing: ${reason}.`),
+    ...gaps
+      .slice(0, GAPS_NAMED_MAX)
+      .map(({ cluster, reason }) => `Changes of apps in ${cluster} may be missing: ${reason}.`),
+    ...(gaps.length > GAPS_NAMED_MAX ? ["The command names further gaps."] : []),
   ];
   const spans = Object.entries(SPANS).map(([span, name]) => (
     <button aria-pressed={span === since} onClick={() => go(`${TIMELINE}?since=${span}`, "replaceState")}>
@@ -54,15 +60,29 @@ export function TimelineView(props: { since: string | null }): JSX.Element {
         </div>
         <Table
           label="Timeline"
-          head={["When", "Where", "What", "Of", "Details"]}
-          rows={entries.filter(({ kind }) => kinds.includes(kind))}
+          head={["When", "Where", "What", "Subject", "Details"]}
+          rows={filter === "All" ? folded(entries) : entries.filter(({ kind }) => kinds.includes(kind))}
           first={50}
-          cells={cellsOf}
+          cells={(row) =>
+            typeof row === "number"
+              ? ["", "", "", <button onClick={() => setFilter("Apps")}>{count(row, "more change")}</button>, ""]
+              : cellsOf(row)
+          }
         />
         {notes.length > 0 && <p class="note">{notes.join(" ")}</p>}
       </Panel>
     </>
   );
+}
+
+/** A number stands for so many further apps. */
+function folded(entries: readonly TimelineEntry[]): (TimelineEntry | number)[] {
+  let run = 0;
+  return entries.flatMap((entry, at): (TimelineEntry | number)[] => {
+    run = entry.kind === "app" ? run + 1 : 0;
+    if (run <= APPS_IN_A_ROW_MAX) return [entry];
+    return entries[at + 1]?.kind === "app" ? [] : [run - APPS_IN_A_ROW_MAX];
+  });
 }
 
 function summary({ entries, more }: Timeline): string {
@@ -71,7 +91,7 @@ function summary({ entries, more }: Timeline): string {
   const apps = new Set(entries.flatMap(({ kind, subject }) => (kind === "app" ? subject : [])));
   const outages = entries.filter(({ kind, action }) => kind !== "operation" && action === "down");
   const operations = entries.filter(({ kind }) => kind === "operation");
-  return `It had ${part("Outages", "outage", outages.length)}, ${part("Operations", "operation", operations.length)} and ${part("Apps", "changed app", apps.size)}.`;
+  return `The fleet had ${part("Outages", "outage", outages.length)}, ${part("Operations", "operation", operations.length)} and ${part("Apps", "changed app", apps.size)}.`;
 }
 
 function cellsOf(entry: TimelineEntry): (JSX.Element | string)[] {
@@ -79,7 +99,7 @@ function cellsOf(entry: TimelineEntry): (JSX.Element | string)[] {
   const tone = outcome !== undefined && outcome !== "done" ? OUTCOME_TONES[outcome] : "idle";
   const [region] = kind === "region" && names?.length === 1 ? names : kind === "worker" ? [cluster] : [];
   const address = kind === "app" ? appPath(subject) : region && regionPath(region);
-  const who = by && `by ${by}${user === undefined ? "" : ` (${user})`}`;
+  const who = by && `by ${by.replace(/^patina:.*\//, "")}${user === undefined ? "" : ` (${user})`}`;
   return [
     clock(at),
     cluster,

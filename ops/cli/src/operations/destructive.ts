@@ -5,7 +5,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
+import { pc, withColours } from "../colours.js";
 import { note, type OutputFormat, printJson } from "../output.js";
 import { onInterrupt } from "./interruption.js";
 import { type OperationFlags, recorded } from "./operation.js";
@@ -74,9 +74,8 @@ export function isOnTerminal(): boolean {
 export async function countDownOnTerminal(skippedBy: string): Promise<void> {
   if (!isOnTerminal()) return;
   for (let left = COUNTDOWN_SECONDS; left > 0; left--) {
-    process.stderr.write(
-      `\r${pc.yellow(`This starts in ${left} s.`)} Ctrl-C cancels it, and ${skippedBy} skips the wait. `,
-    );
+    const text = `${pc.yellow(`This starts in ${left} s.`)} Ctrl-C cancels it, and ${skippedBy} skips the wait. `;
+    process.stderr.write(`\r${withColours(text)}`);
     await delay(1000);
   }
   process.stderr.write("\n");

@@ -11,13 +11,13 @@ const LONG = { timeout: 480_000 };
 const shown = (fleet: Fleet) => async (): Promise<string> => (await fleet.patina("timeline")).stdout;
 
 test("it has a deploy, a drain, a worker that flaps and a lost region", LONG, async () => {
-  const fleet = await startQuietFleet({ global: 1, iad: 3, fra: 1 });
+  const fleet = await startQuietFleet({ global: 1, iad: 3, fra: 3 });
   onTestFinished(async () => fleet.stop());
   await fleet.machines.spread("web", 4, [fleet.host("iad-1")]);
   await fleet.client("iad-1").call(API.createCheckpoint);
   await outputOf(fleet.patina("workers", "drain", "iad-3", "--reason", "new disk"));
   const events = await eventsOf(fleet, "iad");
-  await fleet.host("fra-1").kill();
+  for (const host of fleet.hosts("fra")) host.freeze();
   for (const times of ["", String.raw`2 times in \d+ s; `]) {
     await fleet.host("iad-2").kill();
     await expect.poll(shown(fleet), SOON).toMatch(new RegExp(`down worker iad-2 +no answer; ${times}not back`));
@@ -27,13 +27,13 @@ test("it has a deploy, a drain, a worker that flaps and a lost region", LONG, as
   await expect.poll(shown(fleet), SOON).toMatch(/global +down region fra +lost by the routers; not back/);
   expect(await fleet.patina("timeline")).toMatchObject({
     status: 4,
-    stderr: expect.stringContaining("missing fra") as unknown,
+    stderr: expect.stringContaining("missing fra: no answer within") as unknown,
   });
-  await fleet.host("fra-1").start();
+  for (const host of fleet.hosts("fra")) host.thaw();
   await expect.poll(shown(fleet), SOON).toMatch(/return region fra/);
   const all = await outputOf(fleet.patina("timeline"));
   expect(all).toMatch(/drain iad-3 +by operator \(\S+\); new disk\n[^]*iad +change app web +4 started/);
-  expect(all.match(/down worker/g)).toHaveLength(1);
+  expect(all.match(/down worker iad/g)).toHaveLength(1);
   expect(await eventsOf(fleet, "iad")).toEqual(events);
 
   await outputOf(fleet.patina("region", "rollback", "--to", "latest", "--region", "iad"));

@@ -43,7 +43,7 @@ const FOR_GUESTS: Readonly<Record<string, readonly string[]>> = {
       "queries",
     ],
     ...["border", "border/routers", "border/doubts", "overview", "restore-points", "restore-points/none"],
-    ...["checkpoints/none/beyond", "link"],
+    ...["checkpoints/none/beyond", "link", "timeline"],
   ],
   global: [
     ...["apps/none/placement", "apps/none/endpoints", "regions", "members", "index", "placements"],

@@ -13,6 +13,7 @@ import { AppBursts, duration, outageEntries } from "./timeline-entries.js";
 
 /** The journal has no index by time, which each write would pay for. So one answer reads its latest changes, in steps. */
 const CHANGES_READ = { max: 100_000, perStep: 2000 };
+/** For all tries at a region together, so that a frozen one does not keep the others' entries from the caller. */
 const REGION_TIMEOUT_MS = 4000;
 
 export async function regionTimeline(
@@ -33,8 +34,11 @@ export async function fleetTimeline(
   range: TimelineRange,
 ): Promise<Timeline> {
   const query = { since: new Date(range.sinceMs).toISOString(), limit: range.limit };
+  const signal = AbortSignal.timeout(REGION_TIMEOUT_MS);
+  const reasonOf = (thrown: unknown): string =>
+    signal.aborted ? `no answer within ${duration(REGION_TIMEOUT_MS)}` : messageOf(thrown);
   const request = async (client: PatinaClient): Promise<Timeline> => {
-    const answer = await client.callIfThere(API.getTimeline, { query, timeoutMs: REGION_TIMEOUT_MS });
+    const answer = await client.callIfThere(API.getTimeline, { query, signal, timeoutMs: REGION_TIMEOUT_MS });
     if (answer !== undefined) return answer;
     throw new AppError("not-ready", "it runs an earlier release; `patina events` lists its operations");
   };
@@ -43,7 +47,7 @@ export async function fleetTimeline(
     .map(async (cluster) =>
       agents
         .ask(cluster, request, ({ gaps }) => gaps.length === 0)
-        .catch((thrown: unknown) => ({ missing: [{ cluster, reason: messageOf(thrown) }] })),
+        .catch((thrown: unknown) => ({ missing: [{ cluster, reason: reasonOf(thrown) }] })),
     );
   return mergeTimelines([...(await Promise.all(parts)), recorded(daemon, "region", range)], range.limit);
 }

@@ -1,8 +1,7 @@
 /** Connects an agent with the object store of its checkpoints: before its data directory is opened, and once it runs. */
 import type { AppError } from "@patina/base";
 import type { ObjectStore } from "@patina/checkpoint";
-import type { DataDir } from "@patina/data-dir";
-import { noteWait, type Wait } from "@patina/data-dir";
+import { type DataDir, noteWait, type Wait } from "@patina/data-dir";
 import type { Credentials } from "@patina/security";
 import type { SqliteStore } from "@patina/store";
 import { systemNow } from "@patina/system";

@@ -1,5 +1,6 @@
 /** Words the entries of the timeline. Details have durations and no times, since each reader has a time zone of its own. */
 import { changeBetween, type Outage, type TimelineEntry } from "@patina/endpoints";
+import { duration } from "@patina/health";
 import type { OutageKind } from "@patina/store";
 import type { AppChange } from "./journal.js";
 
@@ -69,10 +70,4 @@ export class AppBursts {
       return { at: iso(lastMs), cluster, kind: "app", action: "change", subject: app, detail };
     });
   }
-}
-
-export function duration(ms: number): string {
-  const seconds = Math.max(0, Math.round(ms / 1000));
-  if (seconds < 100) return `${seconds} s`;
-  return seconds < 6000 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`;
 }

@@ -5,11 +5,12 @@ import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { mergeTimelines, type Timeline, type TimelineEntry } from "@patina/endpoints";
+import { duration } from "@patina/health";
 import { type OutageKind, readOutages } from "@patina/store";
 import type { GlobalContext } from "../context.js";
 import type { HistoryJournal } from "./journal.js";
 import type { TimelineRange } from "./routes.js";
-import { AppBursts, duration, outageEntries } from "./timeline-entries.js";
+import { AppBursts, outageEntries } from "./timeline-entries.js";
 
 /** The journal has no index by time, which each write would pay for. So one answer reads its latest changes, in steps. */
 const CHANGES_READ = { max: 100_000, perStep: 2000 };

@@ -8,7 +8,7 @@ import { addEndpointsRoute, LINK_PATH, linkSocket, PLACEMENT_STATUS, streamWatch
 import { type Context, Hono } from "hono";
 import { stream } from "hono/streaming";
 import type { Routers } from "./routers/routers.js";
-import { appList } from "./machines/app-list.js";
+import { appCount, appList } from "./machines/app-list.js";
 import type { BorderDriver } from "./border/border-driver.js";
 import { addMoveRoutes } from "./moves/moves.js";
 import { addWorkerRoutes } from "./workers/routes.js";
@@ -53,7 +53,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   const streams = new ReleasedStreams({ feed, watchFeed, cluster, rules, hasSynced: () => daemon.hasSynced });
   const app = new Hono();
 
-  serve(app, API.listRegionApps, async () => appList(daemon, detail));
+  serve(app, API.listRegionApps, async (c) => (c.req.query("count") === "true" ? appCount : appList)(daemon, detail));
   serve(app, API.explainInRegion, (c) => explainApp({ ...parts, vouching: workers.vouching }, c.req.param("app")));
   addBorderRoutes(app, parts);
   addWorkerReportRoute(app, parts);

@@ -29,7 +29,7 @@ const ALERTED = {
   "foreign-store":        ["problem", "has another fleet's store", DOCTOR, "guide/operate/checkpoints.md#a-store-belongs-to-one-fleet"],
   "unreadable-store":     ["problem", "cannot read the store", DOCTOR, "guide/operate/store.md#when-the-store-fails"],
   "failing-checkpoints":  ["problem", "cannot take checkpoints", DOCTOR, "guide/operate/store.md#when-the-store-fails"],
-  "unrestorable-backup":  ["problem", "has a backup that cannot be restored", "Run `patina checkpoint verify CLUSTER`", "runbooks/damaged-checkpoint.md"],
+  "unrestorable-backup":  ["problem", "may be unable to restore the backup", "Run `patina checkpoint verify CLUSTER`", "runbooks/damaged-checkpoint.md"],
   "former-store":         ["warning", "names the former store", CONFIG, "guide/operate/store.md#moving-to-another-store-or-key"],
   "ignored-proxy":        ["warning", "ignores the host's proxy", CONFIG, "guide/operate/host.md#a-proxy"],
   "unusable-api":         ["warning", "has an address that routers cannot use", CONFIG, "guide/operate/host.md"],

@@ -17,6 +17,20 @@ export async function appList(daemon: Daemon, detail: Detail): Promise<GivenAnsw
   return new Response(body, { headers: { "content-type": "application/json" } });
 }
 
+/** For `patina status`, which would otherwise fetch megabytes for one number. */
+export async function appCount(daemon: Daemon, detail: Detail): Promise<GivenAnswer<Api["listRegionApps"]>> {
+  const { name: region, generation } = daemon.store.cluster;
+  let count: number | undefined;
+  try {
+    if (detail.hasMoreAppsThan(AT_ONCE_MAX))
+      for await (const rows of batchesOf(daemon, `SELECT count(*) FROM (${detail.allAppsQuery})`))
+        count ??= Number(rows[0]?.[0]);
+  } catch (thrown) {
+    if (asAppError(thrown).code !== "sql-error") throw thrown;
+  }
+  return { region, generation, apps: [], count: count ?? detail.apps().length };
+}
+
 /** The items of a JSON list. Undefined if the view fails on a row: `Detail` then knows the last classes. */
 async function readElsewhere(daemon: Daemon, sql: string): Promise<Buffer[] | undefined> {
   const pieces: Buffer[] = [];

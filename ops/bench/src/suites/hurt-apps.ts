@@ -1,5 +1,6 @@
 /** How soon `patina status` and the page's first view answer while a tenth of 100,000 apps is down, and what they cost other answers. */
 import { setTimeout as delay } from "node:timers/promises";
+import { must } from "@patina/base";
 import { API } from "@patina/contract";
 import { Fleet, type Host, NO_CREDENTIALS, until, withoutTls } from "@patina/testkit";
 import { type Figure, figure, figureAlone } from "../report.js";
@@ -38,7 +39,9 @@ export const hurtAppsSuite: Suite = async ({ isQuick }) => {
     for (let round = 0; round < ROUNDS; round++) {
       // The router shares a count for a second, and each round shall pay for its own.
       await delay(1100);
-      status.push(await timed(async () => fleet.patina("status")));
+      const isRight = async (): Promise<boolean> =>
+        new RegExp(`apps are down[^]*iad +2 of 3 +${apps} `).test((await fleet.patina("status")).stdout);
+      status.push(await timed(async () => must((await isRight()) || undefined, "a right answer of status")));
       await delay(1100);
       page.push(await timed(firstView));
     }

@@ -107,8 +107,8 @@ async function appsIn(cluster: string, agents: readonly FleetAgent[]): Promise<n
       if (found !== undefined) return Number(found);
       continue;
     }
-    const answer = await client.call(API.listRegionApps).catch(() => undefined);
-    if (answer !== undefined) return answer.apps.length;
+    const answer = await client.call(API.listRegionApps, { query: { count: true } }).catch(() => undefined);
+    if (answer !== undefined) return answer.count ?? answer.apps.length;
   }
   return null;
 }

@@ -6,7 +6,6 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { needs } from "@patina/base/testing";
-import { API } from "@patina/contract";
 import { type Finding, severityOf, type FindingName } from "@patina/health";
 import {
   expectWithin,
@@ -61,8 +60,10 @@ async function expectStatus(names: readonly FindingName[], at: string, status: n
       const ran = await run();
       const findings = (JSON.parse(ran.stdout) as { findings: Finding[] }[]).flatMap((it) => it.findings);
       const found = findings.filter((it) => it.name !== "unreached-agents");
-      // All clusters share the store, so each that has changes reports it.
-      const lines = found.filter(({ name, cluster }) => name !== "failing-checkpoints" || cluster === "iad");
+      // All clusters share the store, and the check of their backups needs a write too.
+      const isOfOthers = ({ name, cluster }: Finding): boolean =>
+        name === "unrestorable-backup" || (name === "failing-checkpoints" && cluster !== "iad");
+      const lines = found.filter((it) => !(names.includes("failing-checkpoints") && isOfOthers(it)));
       return [ran.status, lines.map(({ name, severity }) => `${name} ${severity}`).sort()];
     };
     await expect.poll(look, SOON).toEqual([status, wanted]);
@@ -170,11 +171,6 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
   });
 
   test("the store refuses writes", async () => {
-    // A first test restore would fail too, since it records its result in the store.
-    const isTested = async (name: string): Promise<boolean> =>
-      (await fleet.client(name).call(API.listCheckpointNotes)).notes.some(({ level }) => level === "verified");
-    for (const name of ["iad-1", "syd-1", "global-1"])
-      await until(`${name}'s backup is tested`, async () => isTested(name), SOON.timeout);
     allowWrites(false);
     try {
       await fleet.machines.spread("late", 3, [fleet.host("iad-1")]);

@@ -141,11 +141,13 @@ export const appRoutes = declare({
     at: "GET /v1/apps",
     summary: "Lists the apps of this region.",
     right: "discover",
+    query: { count: flag("Only counts them, and leaves `apps` empty.") },
     answer: named("RegionApps", () =>
       z.object({
         region: z.string(),
         generation: z.int(),
         apps: z.array(z.object({ app: z.string(), class: placementClass() })),
+        count: z.int().optional().describe("On request. An agent of an earlier release lists the apps instead."),
       }),
     ),
   },

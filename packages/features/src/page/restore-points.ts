@@ -8,6 +8,7 @@ import {
   readProofs,
   readWaiting,
 } from "@patina/checkpoint";
+import { systemNow } from "@patina/system";
 import type { RestorePoints, RestorePreview } from "./documents.js";
 
 /** Two days have 17,000 deltas. Of those within 2 % of each other's age only one is listed, which leaves a few hundred. */
@@ -25,7 +26,8 @@ export class RestorePointReader {
     const [entries, proofs, nowMs] = await Promise.all([
       listCheckpoints(objects, cluster),
       readProofs(objects, cluster),
-      objects.now(),
+      // A directory tells its time by a write, and this list matters most while the store refuses writes.
+      objects.now().catch(() => systemNow().wallMs),
     ]);
     let nextAgeMs = -Infinity;
     const points = entries.toReversed().flatMap(({ id, takenAtMs: atMs, generation, level }) => {

@@ -4,8 +4,10 @@
  *   containers/   Docker and Podman
  *   files/        a directory of service files
  *   consul/       services that register themselves
- *   checks/       the health checks of all three
+ *   follow/       the services of a real Consul's agent
+ *   checks/       the health checks of the first three
  *   kubernetes/   the pods of a cluster, whose rows have no worker
  */
+export { ConsulApi } from "./follow/consul-api.js";
 export { keepClusterRegistered, leaveCluster } from "./registering-cluster.js";
 export { keepRegistered, leave, type Worker } from "./registering.js";

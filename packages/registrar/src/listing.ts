@@ -1,5 +1,5 @@
 /** What a source tells the registrar. */
-import type { SeparateCheck, Service } from "@patina/consul-protocol";
+import type { CheckStatus, SeparateCheck, Service } from "@patina/consul-protocol";
 
 export const SOURCES = ["docker", "file", "consul"] as const;
 /** A worker has the first three. */
@@ -17,6 +17,8 @@ export interface Found extends Service {
   readonly state?: "created" | "started" | "stopped";
   /** The output of a failing check that the source runs itself. */
   readonly failure?: string | undefined;
+  /** Checks that the source runs itself, and that count like the registrar's own. */
+  readonly results?: readonly { readonly name: string; readonly status: CheckStatus; readonly output: string }[];
   /** It is stopped although it is meant to serve, and the source has no output that says why. */
   readonly isFailing?: boolean | undefined;
   /** Nothing outside its worker can connect to it. */

@@ -10,6 +10,9 @@ import { Registrations } from "./consul/registrations.js";
 import type { ContainerSettings } from "./containers/container.js";
 import { Docker } from "./containers/docker.js";
 import { ServiceFiles } from "./files/service-files.js";
+import type { ConsulApi } from "./follow/consul-api.js";
+import { FollowedConsul } from "./follow/followed-consul.js";
+import { chooseConsulSource } from "./follow/switching.js";
 import { Lease } from "./lease.js";
 import { type Source, type SourceName, SOURCES } from "./listing.js";
 import { OwnRows, type StoredRows } from "./own-rows.js";
@@ -32,6 +35,8 @@ export interface Sources {
   readonly docker: ({ readonly socket: string } & Omit<ContainerSettings, "host">) | undefined;
   readonly servicesDir: string | undefined;
   readonly consul: { readonly address: string; readonly catalog: string | undefined } | undefined;
+  /** This host's real Consul agent. It excludes `consul`, whose rows it shares. */
+  readonly fromConsul: ConsulApi | undefined;
   /** A check with the status `warning` stops its service. */
   readonly isOnlyPassing: boolean;
 }
@@ -43,17 +48,12 @@ interface WatchedSource extends Source {
 /** Runs until `stop`. */
 export async function keepRegistered(worker: Worker, wanted: Sources, stop: AbortSignal): Promise<void> {
   const { client, stateDir, say } = worker;
-  const { docker, servicesDir, consul, isOnlyPassing } = wanted;
+  const { isOnlyPassing } = wanted;
   const address = new WorkerAddress(client, worker.self.host, worker.isHostFixed);
   const self = withHostOf(address, worker.self);
   const { node } = self;
   const place = { dir: stateDir, worker: node };
-  const sources = new Map<SourceName, WatchedSource>();
-  if (docker !== undefined) sources.set("docker", new Docker(docker.socket, withHostOf(address, docker)));
-  if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, place, consul !== undefined));
-  const catalog = consul?.catalog === undefined ? ownAgent(client) : consulListener(consul.catalog);
-  const agent = consul && new ConsulAgent({ address: consul.address, catalog, place, self, say });
-  if (agent !== undefined) sources.set("consul", agent);
+  const { sources, agent } = await openSources({ ...worker, self }, wanted, address);
 
   const stored = new Map<SourceName, StoredRows>();
   for (const name of sources.keys()) stored.set(name, (await new OwnRows(client, node, name).read()).rows);
@@ -91,6 +91,25 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
   } finally {
     health.stop();
   }
+}
+
+async function openSources(
+  { client, self, stateDir, say }: Worker,
+  { docker, servicesDir, consul, fromConsul }: Sources,
+  address: WorkerAddress,
+): Promise<{ sources: Map<SourceName, WatchedSource>; agent: ConsulAgent | undefined }> {
+  const place = { dir: stateDir, worker: self.node };
+  const sources = new Map<SourceName, WatchedSource>();
+  if (docker !== undefined) sources.set("docker", new Docker(docker.socket, withHostOf(address, docker)));
+  if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, place, consul !== undefined));
+  if ((consul ?? fromConsul) !== undefined) await chooseConsulSource(client, place, fromConsul !== undefined);
+  const catalog = consul?.catalog === undefined ? ownAgent(client) : consulListener(consul.catalog);
+  const agent = consul && new ConsulAgent({ address: consul.address, catalog, place, self, say });
+  if (agent !== undefined) sources.set("consul", agent);
+  const storedIds = async (): Promise<Iterable<string>> =>
+    (await new OwnRows(client, self.node, "consul").read()).rows.keys();
+  if (fromConsul !== undefined) sources.set("consul", new FollowedConsul(fromConsul, storedIds));
+  return { sources, agent };
 }
 
 /** The `host` of the result is always the worker's present one. */

@@ -133,6 +133,7 @@ export class Registrar {
         name: running.check.name || running.check.id,
         isAwaited: isOld && !running.hasResult,
       }));
+    checks.push(...(service.results ?? []).map((result) => ({ ...result, isAwaited: false })));
     const maintenance = health.maintenanceOf(service.id) ?? health.maintenanceOf(WHOLE_WORKER);
     const state = earlier.get(service.id)?.["state"];
     return verdictOn({ service, maintenance, checks, earlier: state as string | undefined, isOnlyPassing });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { writeSecret } from "@patina/system";
 
-const KINDS = ["registered", "additions", "reports", "files"] as const;
+const KINDS = ["registered", "additions", "reports", "files", "follows"] as const;
 
 export class StateFile<T> {
   readonly path: string;
@@ -39,6 +39,6 @@ export interface StatePlace {
   readonly worker: string;
 }
 
-export function forgetState(place: StatePlace): void {
-  for (const kind of KINDS) rmSync(new StateFile(place, kind).path, { force: true });
+export function forgetState(place: StatePlace, kinds: readonly (typeof KINDS)[number][] = KINDS): void {
+  for (const kind of kinds) rmSync(new StateFile(place, kind).path, { force: true });
 }

@@ -4,7 +4,7 @@ import { AppError, asAppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { formatAddress, parseAddress, sourceOfCluster } from "@patina/endpoints";
 import { learnApi, useCaller } from "@patina/operator";
-import { keepClusterRegistered, keepRegistered, leave, leaveCluster, type Worker } from "@patina/registrar";
+import { ConsulApi, keepClusterRegistered, keepRegistered, leave, leaveCluster, type Worker } from "@patina/registrar";
 import { Command, Option } from "commander";
 import { configDir } from "../contexts/contexts.js";
 import { localAgent } from "../contexts/local-agent.js";
@@ -24,16 +24,26 @@ interface RegisterFlags {
   readonly services?: string;
   readonly consul?: string;
   readonly consulCatalog?: string;
+  readonly fromConsul?: boolean;
   readonly onlyPassing?: boolean;
   readonly state?: string;
   readonly leave?: boolean;
 }
 
 const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
-const NAME_A_SOURCE = "Add --docker, --services DIR or --consul.";
+const NAME_A_SOURCE = "Add --docker, --services DIR, --consul or --from-consul.";
 
 export function addRegister(program: Command): void {
-  const ofWorker = ["docker", "services", "consul", "consulCatalog", "internal", "address", "onlyPassing"];
+  const ofWorker = [
+    "docker",
+    "services",
+    "consul",
+    "consulCatalog",
+    "fromConsul",
+    "internal",
+    "address",
+    "onlyPassing",
+  ];
   withFlags(program.command("register"))
     .description(
       "register this worker's containers and services and check their health, or a Kubernetes cluster's pods",
@@ -64,8 +74,8 @@ export function checkRegisterFlags(words: readonly string[]): void {
     const hint = "`patina register --help` lists its flags.";
     throw new AppError("bad-request", `--register: ${messageOf(cause).replace(/^error: /, "")}`, { cause, hint });
   }
-  const { docker, services, consul } = command.opts<RegisterFlags>();
-  if ((docker ?? services ?? consul) === undefined)
+  const { docker, services, consul, fromConsul } = command.opts<RegisterFlags>();
+  if ((docker ?? services ?? consul ?? fromConsul) === undefined)
     throw new AppError("bad-request", "--register: there is nothing to register", { hint: NAME_A_SOURCE });
 }
 
@@ -84,7 +94,14 @@ function withFlags(command: Command): Command {
     )
     .option("--services <dir>", "follow the TOML, JSON and HCL files in this directory")
     .addOption(new Option("--consul [address]", "accept Consul's registration requests").preset("127.0.0.1:8500"))
-    .option("--consul-catalog <url>", "look services up at this [consul] listener (default: in this worker's region)")
+    .option("--consul-catalog <url>", "pass all lookups to this [consul] listener (default: to this worker's agent)")
+    .addOption(
+      new Option("--from-consul", "follow this host's running Consul agent, at CONSUL_HTTP_ADDR").conflicts([
+        "consul",
+        "consulCatalog",
+        "leave",
+      ]),
+    )
     .option("--only-passing", "stop a machine whose check has the status warning")
     .addOption(
       new Option("--state <dir>", "where it remembers services over a restart (default: ~/.config/patina)").env(
@@ -109,7 +126,7 @@ async function register(flags: RegisterFlags): Promise<void> {
     throw new AppError("bad-request", "--kubernetes-api and --namespace need a cluster", {
       hint: "Add --kubernetes NAME.",
     });
-  if ((docker ?? services ?? consul ?? flags.leave) === undefined)
+  if ((docker ?? services ?? consul ?? flags.fromConsul ?? flags.leave) === undefined)
     throw new AppError("bad-request", "there is nothing to register", { hint: NAME_A_SOURCE });
   const client = new PatinaClient(flags.agent ?? localAgent());
   const self = await identify(client, flags.address);
@@ -127,6 +144,7 @@ async function register(flags: RegisterFlags): Promise<void> {
       docker === undefined ? undefined : { socket: docker, isInternal: flags.internal === true, network, composeNames },
     servicesDir: services,
     consul: consul === undefined ? undefined : { address: consul, catalog: flags.consulCatalog },
+    fromConsul: flags.fromConsul === true ? new ConsulApi(process.env) : undefined,
     isOnlyPassing: flags.onlyPassing === true,
   };
   await keepRegistered(worker, sources, stop.signal).finally(() => stop.abort());

@@ -33,6 +33,7 @@ patina apps history web --since 24h
 patina apps withdraw --region iad
 patina register --docker
 patina register --services /etc/patina/services
+patina register --from-consul
 patina register --kubernetes east --namespace shop --agent https://iad-1.internal:8080
 patina register --kubernetes east --leave --agent https://iad-1.internal:8080
 patina move m-1 --to fra-2

@@ -1,0 +1,126 @@
+/** Reads from a real Consul, which it finds by Consul's usual variables. It sends only GET requests. */
+import { once } from "node:events";
+import { readdirSync } from "node:fs";
+import { get, type IncomingMessage } from "node:http";
+import { Agent, get as getSecurely } from "node:https";
+import { join } from "node:path";
+import { AppError, messageOf } from "@patina/base";
+import { hostAuthorities, readTextFile } from "@patina/system";
+import type { z } from "zod";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+const USUAL_ADDRESS = "127.0.0.1:8500";
+/** After this time, Consul counts as down. */
+const ANSWER_WITHIN_MS = 5000;
+/** A longer answer fails the request. */
+const ANSWER_CHARS_MAX = 64 << 20;
+/** Of Consul's own words in an error. */
+const REASON_CHARS_MAX = 200;
+const HINT = "Check CONSUL_HTTP_ADDR, and for TLS CONSUL_HTTP_SSL and CONSUL_CACERT.";
+export const TOKEN_HINT = "Set CONSUL_HTTP_TOKEN or CONSUL_HTTP_TOKEN_FILE to a token that may read all services.";
+
+interface Reply {
+  readonly status: number;
+  readonly body: string;
+}
+
+export class ConsulApi {
+  readonly #env: Environment;
+  readonly #address: string;
+  readonly #place: { readonly url: string; readonly socketPath?: string };
+  #secure: { readonly settings: string; readonly agent: Agent } | undefined;
+
+  /** Throws `config-invalid`. */
+  constructor(env: Environment) {
+    const address = (this.#address = env["CONSUL_HTTP_ADDR"] || USUAL_ADDRESS);
+    const isSecure = address.startsWith("https://") || /^(1|t|true)$/i.test(env["CONSUL_HTTP_SSL"] ?? "");
+    const socketPath = /^unix:\/\/(.+)/.exec(address)?.[1];
+    const host = socketPath === undefined ? address.replace(/^https?:\/\//, "").replace(/\/$/, "") : "localhost";
+    const url = `http${isSecure ? "s" : ""}://${host}`;
+    if (!URL.canParse(url) || /@|:\/\//.test(host))
+      throw new AppError("config-invalid", "CONSUL_HTTP_ADDR is no address", {
+        hint: "Write HOST:PORT, https://HOST:PORT or unix:///PATH, without a password.",
+      });
+    this.#env = env;
+    this.#place = { url, ...(socketPath !== undefined && { socketPath }) };
+  }
+
+  /** Throws `consul-unreachable`, `consul-refused` and `config-invalid`. */
+  async read<T>(path: string, shape: z.ZodType<T>): Promise<T> {
+    return this.documentIn(await this.ask(path), shape);
+  }
+
+  /** Throws like `read`, but for no status. */
+  async ask(path: string): Promise<Reply> {
+    const { url, socketPath } = this.#place;
+    const agent = url.startsWith("https:") ? this.#agent() : undefined;
+    const options = { socketPath, agent, headers: this.#headers(), signal: AbortSignal.timeout(ANSWER_WITHIN_MS) };
+    try {
+      const request = (agent === undefined ? get : getSecurely)(url + path, options).on("error", () => undefined);
+      const [response] = (await once(request, "response")) as [IncomingMessage];
+      let body = "";
+      for await (const piece of response.setEncoding("utf8"))
+        if ((body += String(piece)).length > ANSWER_CHARS_MAX) throw new Error("its answer is too long");
+      return { status: response.statusCode ?? 0, body };
+    } catch (thrown) {
+      const first: unknown = thrown instanceof AggregateError ? thrown.errors[0] : thrown;
+      throw this.#unreachable(options.signal.aborted ? `no answer within ${ANSWER_WITHIN_MS} ms` : messageOf(first));
+    }
+  }
+
+  /** `statuses` are those with a document. Throws like `read`. */
+  documentIn<T>({ status, body }: Reply, shape: z.ZodType<T>, statuses: readonly number[] = [200]): T {
+    const said = `status ${status}: ${body.trim().slice(0, REASON_CHARS_MAX)}`;
+    if (status === 401 || status === 403)
+      throw new AppError("consul-refused", `Consul refuses the token: ${said}`, { hint: TOKEN_HINT });
+    if (!statuses.includes(status)) throw this.#unreachable(said);
+    try {
+      return shape.parse(JSON.parse(body));
+    } catch {
+      throw this.#unreachable("its answer is not Consul's");
+    }
+  }
+
+  #unreachable(why: string): AppError {
+    return new AppError("consul-unreachable", `cannot read Consul at ${this.#address}: ${why}`, { hint: HINT });
+  }
+
+  /** Files are read for each request, since tools such as Vault's agent replace them. As in Consul's commands, the file wins. */
+  #headers(): Record<string, string> {
+    const { CONSUL_HTTP_TOKEN: given = "", CONSUL_HTTP_AUTH: auth } = this.#env;
+    const token = this.#file("CONSUL_HTTP_TOKEN_FILE")?.trim() || given.trim();
+    return {
+      ...(token && { "x-consul-token": token }),
+      ...(auth && { authorization: `Basic ${Buffer.from(auth.includes(":") ? auth : `${auth}:`).toString("base64")}` }),
+    };
+  }
+
+  /** Keeps its connection for as long as the certificates stay the same. */
+  #agent(): Agent {
+    const { CONSUL_CAPATH: dir, CONSUL_TLS_SERVER_NAME: servername, CONSUL_HTTP_SSL_VERIFY: verify = "" } = this.#env;
+    const inDir = (path: string): string[] => readdirSync(path).map((name) => textOf(join(path, name)));
+    const ca = this.#file("CONSUL_CACERT") ?? (dir ? inDir(dir) : undefined);
+    const files = { ca, cert: this.#file("CONSUL_CLIENT_CERT"), key: this.#file("CONSUL_CLIENT_KEY") };
+    const settings = JSON.stringify(files);
+    if (this.#secure?.settings === settings) return this.#secure.agent;
+    this.#secure?.agent.destroy();
+    const agent = new Agent({
+      ...(ca === undefined && files.cert === undefined ? { secureContext: hostAuthorities() } : files),
+      ...(servername && { servername }),
+      rejectUnauthorized: !/^(0|f|false)$/i.test(verify),
+      keepAlive: true,
+    });
+    this.#secure = { settings, agent };
+    return agent;
+  }
+
+  #file(variable: string): string | undefined {
+    const path = this.#env[variable];
+    return path ? textOf(path) : undefined;
+  }
+}
+
+function textOf(path: string): string {
+  return readTextFile(path, { code: "config-invalid", hint: "Correct the variable CONSUL_* that names it." });
+}

@@ -35,6 +35,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
     exec: sql,
     register: async () => (await import("./commands/register.js")).addRegister,
     import: async () => (await import("./commands/import.js")).addImport,
+    consul: async () => (await import("./commands/consul.js")).addConsul,
     schema: async () => (await import("./commands/schema.js")).addSchema,
     move: async () => (await import("./commands/move.js")).addMove,
     handoff,

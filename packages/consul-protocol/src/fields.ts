@@ -42,7 +42,7 @@ export const SERVICE_FIELDS: Fields = {
   weight: FOLLOWED,
   weights: FOLLOWED,
   taggedaddresses: { kind: "reported", why: "a machine has one address" },
-  ports: { kind: "reported", why: "a machine has one port, so define a service for each" },
+  ports: { kind: "reported", why: "a machine has only the default one, so define a service for each" },
   socketpath: { kind: "reported", why: "a machine has an address and a port" },
   enabletagoverride: { kind: "reported", why: "only the registrar sets the tags" },
   locality: { kind: "reported", why: "a machine is in its worker's region" },

@@ -111,3 +111,19 @@ test.each([
   const { service } = readService({ name: "web", tags: ["a"], ...fields }, "request");
   expect(registered(service)).toMatchObject({ Tags: ["a"], Weights });
 });
+
+test("a service reads back as it was registered", () => {
+  const sent = {
+    Tags: ["patina.weight=3", "a"],
+    EnableTagOverride: true,
+    TaggedAddresses: { Public: { Address: "192.0.2.1", Port: 0 } },
+  };
+  expect(registered(readService({ Name: "web", ...sent }, "request").service)).toMatchObject(sent);
+});
+
+test("of several ports the default one counts, and bad values of formerly ignored fields refuse nothing", () => {
+  const portOf = (more: object): unknown => readService({ Name: "web", ...more }, "request").service.port;
+  expect(portOf({ Ports: [{ Port: 9 }, { Name: "http", Port: 80, Default: true }] })).toBe(80);
+  expect(portOf({ Port: 1, Ports: [{ Port: 80, Default: true }] })).toBe(1);
+  expect(portOf({ Ports: "80", TaggedAddresses: 1, EnableTagOverride: "yes" })).toBeUndefined();
+});

@@ -1,6 +1,6 @@
 /** A service as Consul's requests and files describe it. */
 import { appNameProblem } from "@patina/base";
-import { parseAddress } from "@patina/endpoints";
+import { isReservedTag, parseAddress } from "@patina/endpoints";
 import { z } from "zod";
 import { type Check, identifier, parsed, readCheck } from "./check.js";
 import { type Dialect, plainKeys, SERVICE_FIELDS, unfollowedFields } from "./fields.js";
@@ -17,6 +17,12 @@ export interface Service {
   readonly tags: readonly string[];
   /** Only for answers: Consul's `Weights.Warning` has no effect. */
   readonly warningWeight?: number;
+  /** Only for the local agent's answers, if any of them is unusual. Nomad registers a service again while they differ from its own. */
+  readonly asRegistered?: {
+    readonly tags: readonly string[];
+    readonly taggedAddresses: Readonly<Record<string, { readonly Address: string; readonly Port: number }>>;
+    readonly overridesTags: boolean;
+  };
   readonly meta: Readonly<Record<string, string>>;
   readonly checks: readonly Check[];
 }
@@ -24,12 +30,23 @@ export interface Service {
 /** A service with more is refused. */
 const CHECKS_MAX = 16;
 
+/** Earlier releases ignored these fields, so a bad value refuses nothing. */
+const namedPorts = z
+  .array(z.preprocess(plainKeys, z.object({ port: z.int().min(1).max(65_535), default: z.boolean().optional() })))
+  .catch([]);
+const taggedAddress = z
+  .preprocess(plainKeys, z.object({ address: z.string().default(""), port: z.number().default(0) }))
+  .transform(({ address, port }) => ({ Address: address, Port: port }));
+
 const schema = z.object({
   id: identifier.optional(),
   name: z.string().default(""),
   address: z.string().default(""),
   port: z.number().int().min(0).max(65_535).default(0),
+  ports: namedPorts,
   tags: z.array(z.string()).default([]),
+  taggedaddresses: z.record(z.string(), taggedAddress).catch({}),
+  enabletagoverride: z.boolean().catch(false),
   meta: z.record(z.string(), z.string()).default({}),
   weight: z.unknown().optional(),
   weights: z.unknown().optional(),
@@ -61,9 +78,10 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
       id,
       app: name,
       host: place.host,
-      port: port || place.port,
+      port: port || (defaultPort(fields.ports) ?? place.port),
       tags,
       ...(warningWeight === undefined ? {} : { warningWeight }),
+      ...asRegistered(fields),
       meta,
       checks: all.filter((it) => !twice.includes(it)),
     },
@@ -74,4 +92,16 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
       ...twice.map((it) => `check ${it.id} is ignored: a later one has the same id`),
     ],
   };
+}
+
+/** Of Consul's several ports for one service. */
+export function defaultPort(ports: unknown): number | undefined {
+  const all = namedPorts.parse(ports);
+  return (all.find((it) => it.default) ?? all[0])?.port;
+}
+
+function asRegistered(fields: z.output<typeof schema>): Pick<Service, "asRegistered"> {
+  const { tags, taggedaddresses: taggedAddresses, enabletagoverride: overridesTags } = fields;
+  const isUsual = !overridesTags && Object.keys(taggedAddresses).length === 0 && !tags.some(isReservedTag);
+  return isUsual ? {} : { asRegistered: { tags, taggedAddresses, overridesTags } };
 }

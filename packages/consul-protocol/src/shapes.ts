@@ -17,19 +17,19 @@ export function nodeId(region: string, name: string): string {
 
 /** The fields that `/v1/agent/services` shares with the catalog. Consul's weights are whole numbers. */
 export function registered(
-  { id, app, tags, meta, host, port = 0, warningWeight = WEIGHTS.usual }: Omit<Service, "checks">,
+  { id, app, tags, meta, host, port = 0, warningWeight = WEIGHTS.usual, asRegistered }: Omit<Service, "checks">,
   weight = weightOf({ tags: JSON.stringify(tags) }),
 ) {
   return {
     ID: id,
     Service: app,
-    Tags: tags.filter((tag) => !isReservedTag(tag)),
+    Tags: asRegistered?.tags ?? tags.filter((tag) => !isReservedTag(tag)),
     Address: host,
-    TaggedAddresses: tagged(host, { Address: host, Port: port }),
+    TaggedAddresses: { ...tagged(host, { Address: host, Port: port }), ...asRegistered?.taggedAddresses },
     Meta: meta,
     Port: port,
     Weights: { Passing: Math.max(1, Math.round(weight)), Warning: warningWeight },
-    EnableTagOverride: false,
+    EnableTagOverride: asRegistered?.overridesTags ?? false,
   };
 }
 

@@ -5,9 +5,11 @@
  *   files/        a directory of service files
  *   consul/       services that register themselves
  *   follow/       the services of a real Consul's agent
+ *   compare/      where Consul's catalog differs from Patina's
  *   checks/       the health checks of the first three
  *   kubernetes/   the pods of a cluster, whose rows have no worker
  */
+export { compareCatalogs, type Compared, datacentersOf } from "./compare/catalogs.js";
 export { ConsulApi } from "./follow/consul-api.js";
 export { keepClusterRegistered, leaveCluster } from "./registering-cluster.js";
 export { keepRegistered, leave, type Worker } from "./registering.js";

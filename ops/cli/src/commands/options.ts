@@ -1,6 +1,6 @@
 /** Options that several commands share. */
 import { type Fleet, hasLocalFleet, noteEntrance, useCaller } from "@patina/operator";
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { contextUrl } from "../contexts/contexts.js";
 import { discoverFleet } from "../contexts/discover.js";
 import { fleetInFiles, storeBeside, withStoreOf } from "../contexts/fleet-files.js";
@@ -37,6 +37,12 @@ export async function fleetOf({ fleet, addr }: CommonOptions): Promise<Fleet> {
   const keyFile = process.env["PATINA_CHECKPOINT_KEY_FILE"];
   if (named === undefined) return { ...found, checkpoint_key_file: keyFile ?? found.checkpoint_key_file };
   return withStoreOf(await storeBeside(process.env["PATINA_IDENTITY"], found), found, keyFile);
+}
+
+export function secondsIn(text: string): number {
+  const number = Number(text);
+  if (text.trim() !== "" && number >= 0 && Number.isFinite(number)) return number;
+  throw new InvalidArgumentError("It is a number of seconds.");
 }
 
 /** For a flag that may be repeated. */

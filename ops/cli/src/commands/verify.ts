@@ -25,12 +25,12 @@ import {
   type MovesFound,
 } from "@patina/operator";
 import type { ScrubFinding } from "@patina/store";
-import { type Command, InvalidArgumentError } from "commander";
+import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
 import { ghostRemedies } from "./ghosts.js";
 import { movesText } from "./moves-text.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetOf, secondsIn, withCommon } from "./options.js";
 import { globalOption } from "./region-option.js";
 
 interface VerifyFlags extends CommonOptions {
@@ -77,18 +77,12 @@ export function addVerify(program: Command): void {
     .option(
       "--within <seconds>",
       "how long replication may take before a difference counts as an error",
-      seconds,
+      secondsIn,
       SETTLE_S,
     )
     .option("--scrub", "also check every row on every agent: finds changes made by other programs")
     .option("--repair", "repair what --scrub finds, from the other agents' copies")
     .action(verify);
-}
-
-function seconds(text: string): number {
-  const number = Number(text);
-  if (text.trim() !== "" && number >= 0 && Number.isFinite(number)) return number;
-  throw new InvalidArgumentError("It is a number of seconds.");
 }
 
 async function verify(options: VerifyFlags): Promise<void> {

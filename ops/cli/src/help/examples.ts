@@ -36,6 +36,8 @@ patina register --services /etc/patina/services
 patina register --from-consul
 patina register --kubernetes east --namespace shop --agent https://iad-1.internal:8080
 patina register --kubernetes east --leave --agent https://iad-1.internal:8080
+patina consul compare
+patina consul compare web db --region iad --datacenter dc1
 patina move m-1 --to fra-2
 patina move --settle
 patina query --region iad "SELECT * FROM machines LIMIT 5"

@@ -1,0 +1,71 @@
+/** `patina consul compare`: says whether Consul's callers would get the same instances from Patina. */
+import { AppError, EXIT } from "@patina/base";
+import { findRegionAgent } from "@patina/operator";
+import { compareCatalogs, type Compared, ConsulApi, datacentersOf } from "@patina/registrar";
+import type { Command } from "commander";
+import { pc } from "../colours.js";
+import { counted, print, renderTable } from "../output.js";
+import { type CommonOptions, fleetOf, secondsIn, withCommon } from "./options.js";
+
+interface CompareFlags extends CommonOptions {
+  readonly region?: string;
+  readonly datacenter?: string;
+  readonly consulNodes?: boolean;
+  readonly within: number;
+}
+
+type Result = Compared & { readonly datacenter: string; readonly region: string | null };
+
+/** Several times what a change takes to reach either catalog. */
+const WITHIN_SECONDS = 5;
+/** The table cuts a longer reason. JSON has all of it. */
+const REASON_CHARS_MAX = 160;
+
+export function addConsul(program: Command): void {
+  const consul = program.command("consul").description("check a move from Consul");
+  withCommon(
+    consul
+      .command("compare [services...]")
+      .description("list the instances that differ between Patina and the Consul at CONSUL_HTTP_ADDR"),
+  )
+    .option("--region <region>", "only this region (default: that of each of Consul's datacenters)")
+    .option("--datacenter <name>", "Consul's name for that region, if it is another")
+    .option("--consul-nodes", "leave out the pods and workers that are no nodes of Consul")
+    .option("--within <seconds>", "how long a difference may last before it counts", secondsIn, WITHIN_SECONDS)
+    .action(compare);
+}
+
+async function compare(services: readonly string[], flags: CompareFlags): Promise<void> {
+  if (flags.datacenter !== undefined && flags.region === undefined)
+    throw new AppError("bad-request", "--datacenter needs a region", { hint: "Add --region REGION." });
+  const [consul, fleet] = [new ConsulApi(process.env), await fleetOf(flags)];
+  const [all, named] = [await datacentersOf(consul), flags.datacenter ?? flags.region];
+  if (named !== undefined && !all.includes(named))
+    throw new AppError("bad-request", `Consul has no datacenter ${named}`, {
+      hint: `Name one of ${all.join(", ")} with --datacenter, or set CONSUL_HTTP_ADDR to an agent of that datacenter.`,
+    });
+  const results: Result[] = [];
+  for (const datacenter of named === undefined ? all : [named]) {
+    const region = flags.region ?? (Object.hasOwn(fleet.regions, datacenter) ? datacenter : null);
+    const agent = region === null ? undefined : await findRegionAgent(fleet, region);
+    const pair = { consul, datacenter, region: agent, isOfConsulNodes: flags.consulNodes === true };
+    results.push({ datacenter, region, ...(await compareCatalogs(pair, services, flags.within * 1000)) });
+  }
+  print(flags.output, { datacenters: results }, () => results.map(textOf).join(""));
+  if (results.some(({ differences }) => differences.length > 0)) process.exitCode = EXIT.findings;
+  // A misspelt service, or a token without rights, must not pass for a finished move.
+  else if (results.every((it) => it.services === 0)) process.exitCode = EXIT.absent;
+}
+
+function textOf({ datacenter, services, instances, differences }: Result): string {
+  if (services === 0)
+    return `${datacenter}: ${pc.yellow("no service to compare")}. Check the names, and Consul's token\n`;
+  const verdict =
+    differences.length === 0 ? pc.green("no difference") : pc.red(counted(differences.length, "difference"));
+  const line = `${datacenter}: ${verdict} in ${counted(services, "service")} with ${counted(instances, "passing instance")}\n`;
+  const rows = differences.map(({ service, node, id, field, consul, patina, reason }) => {
+    return [service, node, id, field, consul, patina, reason.slice(0, REASON_CHARS_MAX)];
+  });
+  const head = ["service", "node", "id", "differs", "consul", "patina", "likely reason"];
+  return rows.length === 0 ? line : line + renderTable(head, rows);
+}

@@ -1,0 +1,146 @@
+/** Reads a datacenter of Consul and a region of Patina by the same routes, and compares them until lags have passed. */
+import type { PatinaClient } from "@patina/api/client";
+import { AppError } from "@patina/base";
+import { defaultPort } from "@patina/consul-protocol";
+import { API } from "@patina/contract";
+import { formatAddress, isIpv4, isIpv6, isReservedTag } from "@patina/endpoints";
+import { lastingFindings, mapLimited } from "@patina/operator";
+import { addressesOfName } from "@patina/system";
+import { z } from "zod";
+import { isPlain, listedCheck, listedService } from "../follow/agent-state.js";
+import type { ConsulApi } from "../follow/consul-api.js";
+import { type Difference, differencesOf, type Instance } from "./differences.js";
+
+/** Consul's agent takes 200 connections from one address, and other programs need some. */
+const READS_AT_ONCE_MAX = 8;
+
+const namesShape = z.record(z.string(), z.unknown());
+const nodeShape = z.object({ Node: z.string(), Address: z.string() });
+const entriesShape = z.array(
+  z.object({
+    Node: nodeShape,
+    Service: listedService,
+    Checks: z.array(listedCheck),
+  }),
+);
+type Entry = z.output<typeof entriesShape>[number];
+type Read = <T>(path: string, shape: z.ZodType<T>) => Promise<T>;
+
+export interface Pair {
+  readonly consul: ConsulApi;
+  readonly datacenter: string;
+  /** An agent of the region. Undefined if the datacenter has none. */
+  readonly region: PatinaClient | undefined;
+  /** Leaves out Patina's machines on hosts that Consul does not know. */
+  readonly isOfConsulNodes: boolean;
+}
+
+export interface Compared {
+  /** How many either side has, and how many instances pass in Consul. */
+  readonly services: number;
+  readonly instances: number;
+  readonly differences: readonly Difference[];
+}
+
+export async function datacentersOf(consul: ConsulApi): Promise<string[]> {
+  return consul.read("/v1/catalog/datacenters", z.array(z.string()));
+}
+
+/** Without `only`, all services. Returns the differences that have lasted for `withinMs`. */
+export async function compareCatalogs(pair: Pair, only: readonly string[], withinMs: number): Promise<Compared> {
+  let wanted = only.length === 0 ? undefined : new Set(only.map((name) => name.toLowerCase()));
+  const keyOf = ({ service, node, id, field }: Difference): string => JSON.stringify([service, node, id, field]);
+  return lastingFindings<Compared>(
+    {
+      look: async () => {
+        const compared = await look(pair, wanted);
+        wanted = new Set(compared.differences.map(({ service }) => service));
+        return compared;
+      },
+      intersect: (before, now) => {
+        const earlier = new Set(before.differences.map(keyOf));
+        return { ...before, differences: now.differences.filter((it) => earlier.has(keyOf(it))) };
+      },
+      isCertain: ({ differences }) => differences.length === 0,
+    },
+    withinMs,
+  );
+}
+
+async function look(pair: Pair, wanted: ReadonlySet<string> | undefined): Promise<Compared> {
+  const { consul, datacenter, region } = pair;
+  const atConsul: Read = async (path, shape) => consul.read(`${path}?dc=${encodeURIComponent(datacenter)}`, shape);
+  const [theirs, all, workers] = await Promise.all([
+    entriesAt(atConsul, wanted),
+    region === undefined ? [] : entriesAt(readerOf(region), wanted),
+    region?.call(API.listWorkers, { query: { details: true } }),
+  ]);
+  const nodes = pair.isOfConsulNodes ? await atConsul("/v1/catalog/nodes", z.array(nodeShape)) : undefined;
+  const known = new Set(nodes?.flatMap(namesOf));
+  const ours = all.filter(({ Node }) => nodes === undefined || namesOf(Node).some((name) => known.has(name)));
+  const ips = await ipsOfNames(ours, new Set(theirs.map(hostOf)));
+  const inConsul = theirs.map((it) => instanceOf(it, hostOf(it)));
+  const inPatina = ours.map((it) => instanceOf(it, ips.get(hostOf(it)) ?? hostOf(it)));
+  return {
+    services: new Set([...inConsul, ...inPatina].map(({ service }) => service)).size,
+    instances: inConsul.filter(({ failure }) => failure === undefined).length,
+    differences: differencesOf(inConsul, inPatina, workers && (workers.details ?? [])),
+  };
+}
+
+function readerOf(client: PatinaClient): Read {
+  return async (request, shape) => {
+    const { status, body } = await client.call(API.relayConsul, { query: { request } });
+    if (status !== 200) throw new AppError("region-unreachable", `${client.url} cannot list its services: ${body}`);
+    return shape.parse(JSON.parse(body));
+  };
+}
+
+async function entriesAt(read: Read, wanted: ReadonlySet<string> | undefined): Promise<Entry[]> {
+  const names = Object.keys(await read("/v1/catalog/services", namesShape));
+  const lists = await mapLimited(
+    names.filter((name) => wanted?.has(name.toLowerCase()) ?? true),
+    // Consul also answers with the other spellings of a name.
+    async (name) =>
+      (await read(`/v1/health/service/${encodeURIComponent(name)}`, entriesShape)).filter(
+        ({ Service }) => Service.Service === name && isPlain(Service),
+      ),
+    READS_AT_ONCE_MAX,
+  );
+  return lists.flat();
+}
+
+/** A worker may advertise its name where Consul's node has an IP address. */
+async function ipsOfNames(
+  ours: readonly Entry[],
+  theirs: ReadonlySet<string>,
+): Promise<Map<string, string | undefined>> {
+  const names = [...new Set(ours.map(hostOf))].filter((host) => !theirs.has(host) && !isIpv4(host) && !isIpv6(host));
+  return new Map(
+    await mapLimited(
+      names,
+      async (name) => [name, (await addressesOfName(name)).find((ip) => theirs.has(ip))] as const,
+    ),
+  );
+}
+
+function namesOf({ Node, Address }: Entry["Node"]): string[] {
+  return [Node.toLowerCase(), Address];
+}
+
+function hostOf({ Node, Service }: Entry): string {
+  return Service.Address || Node.Address;
+}
+
+function instanceOf({ Node, Service, Checks }: Entry, host: string): Instance {
+  const worst = ["critical", "warning"].flatMap((status) => Checks.find((it) => it.Status === status) ?? [])[0];
+  return {
+    service: Service.Service.toLowerCase(),
+    node: Node.Node,
+    id: Service.ID,
+    address: formatAddress(host, Service.Port || defaultPort(Service.Ports)),
+    tags: (Service.Tags ?? []).filter((tag) => !isReservedTag(tag)).sort(),
+    weight: Service.Weights?.Passing ?? 1,
+    failure: worst && { status: worst.Status, text: `${worst.Name}: ${worst.Output || worst.Notes}`.trim() },
+  };
+}

@@ -1,0 +1,99 @@
+/** Decides where the callers of Consul and of Patina would get different instances, and guesses why. */
+
+export interface Instance {
+  /** In lower case, since Consul's names ignore it. */
+  readonly service: string;
+  readonly node: string;
+  readonly id: string;
+  /** `HOST:PORT`. */
+  readonly address: string;
+  /** Sorted. */
+  readonly tags: readonly string[];
+  readonly weight: number;
+  /** The worst of its checks. Undefined while all pass. */
+  readonly failure: { readonly status: string; readonly text: string } | undefined;
+}
+
+export interface Difference {
+  readonly service: string;
+  readonly node: string;
+  readonly id: string;
+  readonly field: "passing" | "address" | "tags" | "weight";
+  readonly consul: string;
+  readonly patina: string;
+  readonly reason: string;
+}
+
+export interface Worker {
+  readonly worker: string;
+  readonly registrars: Readonly<Record<string, string>>;
+}
+
+/** From the surest sign that two instances are one. A node need not have its worker's name, nor a container Consul's id. */
+const KEYS: readonly ((it: Instance) => string[])[] = [
+  ({ service, node, id }) => [service, node.toLowerCase(), id],
+  ({ service, address, id }) => [service, address, id],
+  ({ service, address }) => [service, address],
+];
+const NOT_FOLLOWED = "its row does not come from Consul, or its registrar is behind";
+
+/** `workers` is undefined if the datacenter has no region. */
+export function differencesOf(
+  consul: readonly Instance[],
+  patina: readonly Instance[],
+  workers: readonly Worker[] | undefined,
+): Difference[] {
+  const [partners, unpaired] = [new Map<Instance, Instance>(), new Set(patina)];
+  for (const keyOf of KEYS) {
+    const byKey = new Map([...unpaired].map((it) => [JSON.stringify(keyOf(it)), it]));
+    for (const theirs of consul.filter((it) => !partners.has(it))) {
+      const ours = byKey.get(JSON.stringify(keyOf(theirs)));
+      if (ours !== undefined && unpaired.delete(ours)) partners.set(theirs, ours);
+    }
+  }
+  const ofConsul = consul.flatMap((theirs) => {
+    const ours = partners.get(theirs);
+    if (ours !== undefined) return between(theirs, ours);
+    return theirs.failure ? [] : differing(theirs, "passing", ["passing", "absent"], whyAbsent(theirs, workers));
+  });
+  const why = "its row does not come from Consul, or Consul's token may not read its service or node";
+  const ofPatina = [...unpaired].flatMap((it) =>
+    it.failure ? [] : differing(it, "passing", ["absent", "passing"], why),
+  );
+  return [...ofConsul, ...ofPatina];
+}
+
+function between(theirs: Instance, ours: Instance): Difference[] {
+  const statuses = [theirs.failure?.status ?? "passing", ours.failure?.status ?? "passing"] as const;
+  if (ours.failure !== undefined)
+    return theirs.failure ? [] : differing(theirs, "passing", statuses, ours.failure.text);
+  if (theirs.failure?.status === "warning")
+    return differing(theirs, "passing", statuses, "a check warns, and its registrar lacks --only-passing");
+  if (theirs.failure !== undefined) return differing(theirs, "passing", statuses, `in Consul, ${theirs.failure.text}`);
+  const whyTags = `Consul's catalog may override them (enable_tag_override), or ${NOT_FOLLOWED}`;
+  const whyAddress = "its worker advertises another address than Consul's node: give the registrar --address";
+  return [
+    ...differing(theirs, "address", [theirs.address, ours.address], whyAddress),
+    ...differing(theirs, "tags", [JSON.stringify(theirs.tags), JSON.stringify(ours.tags)], whyTags),
+    ...differing(theirs, "weight", [String(theirs.weight), String(ours.weight)], NOT_FOLLOWED),
+  ];
+}
+
+function differing(
+  { service, node, id }: Instance,
+  field: Difference["field"],
+  [consul, patina]: readonly [string, string],
+  reason: string,
+): Difference[] {
+  return consul === patina ? [] : [{ service, node, id, field, consul, patina, reason }];
+}
+
+function whyAbsent({ node }: Instance, workers: readonly Worker[] | undefined): string {
+  if (workers === undefined) return "no region has its datacenter's name: pair them with --region and --datacenter";
+  const worker = workers.find((it) => it.worker.toLowerCase() === node.toLowerCase());
+  if (worker === undefined) return "no worker has its node's name: the node is external, or has no registrar";
+  const registrar = worker.registrars["consul"];
+  if (registrar === undefined) return "its node has no registrar with --from-consul";
+  if (registrar !== "running") return "its node's registrar has ended, or cannot read Consul: see its log";
+  return "its registrar's token may not read it, or `patina status` says why it is left out";
+}

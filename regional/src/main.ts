@@ -63,6 +63,7 @@ await runProgram({
         endpointRules,
         view: worker.view,
         ownRegion: config.cluster.name,
+        routers: () => routers.inOrder(daemon.nodeId),
         followCatalog,
         isSwitchedOff: () => false,
       };

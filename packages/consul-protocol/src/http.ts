@@ -4,6 +4,7 @@ import { type Context, Hono } from "hono";
 
 export const USUAL_HEADERS = { vary: "Accept-Encoding", "x-consul-default-acl-policy": "allow" };
 const TEXT = { "content-type": "text/plain; charset=utf-8" };
+const NEEDS_CONSENSUS = /^\/v1\/(kv|txn|session|acl)(\/|$)/;
 
 export class ConsulError extends Error {
   readonly status: number;
@@ -31,6 +32,8 @@ export function consulApp(admit: (c: Context) => Promise<void> | void): Hono {
     return http === 401 || http === 403 ? text(403, `Permission denied: ${said}`) : text(Math.min(http, 500), said);
   });
   app.notFound(({ req }) => {
+    if (NEEDS_CONSENSUS.test(req.path))
+      return text(404, "Patina has no keys, locks, sessions or ACL logins: this client must stay with Consul\n");
     const why = req.path.startsWith("/v1/")
       ? "not a recognized HTTP API endpoint"
       : "if attempting to use the HTTP API, ensure the path starts with '/v1/'";

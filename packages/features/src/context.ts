@@ -18,6 +18,8 @@ export interface RegionalContext extends AgentContext {
   readonly view: View;
   /** Only a worker has one. */
   readonly ownRegion?: string;
+  /** At a worker, the URLs of the routers, the best first. */
+  readonly routers?: () => readonly string[];
   /** All machines of the fleet at a router, and of its region at a worker. The first call begins to follow them. */
   readonly followCatalog: () => FollowedCatalog;
   /** Whether an operator has used `patina switch` on this name. Only routers have switches. */

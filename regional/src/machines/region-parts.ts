@@ -9,6 +9,7 @@ import { AgingNotes, movesOf } from "../moves/notes.js";
 import type { Detail } from "./detail.js";
 import { LateWorkers } from "./late-workers.js";
 import { appsOn, workerColumns } from "./machines.js";
+import { NodeHosts } from "./node-hosts.js";
 import { RowCache } from "./row-cache.js";
 import { ageMsOf } from "./staleness.js";
 import type { Vouching } from "./vouching.js";
@@ -19,6 +20,8 @@ export interface RegionPartsInputs {
   readonly vouching: Pick<Vouching, "about" | "onChanged">;
   /** They decide which machines stay in a list that is too long. */
   readonly rules: EndpointRules;
+  /** What this agent advertises to its region. */
+  readonly ownAddress?: string;
 }
 
 /** Apps that one finding names. */
@@ -32,6 +35,7 @@ export class RegionParts {
   readonly #aging = new AgingNotes();
   readonly #rows: RowCache;
   readonly #late: LateWorkers;
+  readonly #nodes: NodeHosts;
   /** What the apps beyond the limits lacked when they were last read. */
   readonly #oversized = new Map<string, string>();
   readonly #unchecked = new Set<string>();
@@ -46,6 +50,9 @@ export class RegionParts {
     this.#inputs = inputs;
     this.#rows = new RowCache(daemon.store);
     this.#late = new LateWorkers(daemon);
+    this.#nodes = new NodeHosts(daemon, inputs.ownAddress ?? "", (worker) =>
+      appsOn(daemon.store, [worker]).forEach((app) => this.#tell(app)),
+    );
     vouching.onChanged((changed) => {
       if (this.#isUnread) return;
       if (changed === undefined) this.#tell(undefined);
@@ -141,7 +148,9 @@ export class RegionParts {
     if (leftOut > 0) this.#oversized.set(app, `${leftOut} machines are left out`);
     else if (isShortened) this.#oversized.set(app, "its rows lack their long values");
     else this.#oversized.delete(app);
+    const nodes = this.#nodes.of(machines, vouched.hosts, rules.addressColumn);
     const more = {
+      ...(nodes && { nodes }),
       ...(Object.keys(moves).length > 0 && { moves }),
       ...(leftOut > 0 && { left_out: leftOut }),
       ...(isShortened && { shortened: true as const }),

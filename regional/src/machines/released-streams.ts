@@ -136,7 +136,7 @@ async function* counted(
   }
 }
 
-function firstOf(part: RegionPart, limit: number, rules: EndpointRules): RegionPart {
+function firstOf({ nodes: _nodes, ...part }: RegionPart, limit: number, rules: EndpointRules): RegionPart {
   if (part.class === null) return part;
   const machines = cutMachines({ ...part, instances: part.machines }, limit, rules);
   const leftOut = (part.left_out ?? 0) + part.machines.length - machines.length;

@@ -64,7 +64,8 @@ const FAILING_SECONDS = 30;
 /** Everything ends when the agent stops. */
 export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const { daemon, routers, rules, keepMs } = options;
-  const parts = new RegionParts(options);
+  const { address, advertise = address } = daemon.config.gossip;
+  const parts = new RegionParts({ ...options, ownAddress: advertise });
   const waiting = new Waiting(daemon);
   const feed = feedOf(options, parts, waiting);
   const source = new WorkerSource({

@@ -237,6 +237,7 @@ export const appRoutes = declare({
     at: "GET /v1/consul",
     summary: "Answers one read of Consul's API. `patina register --consul` asks here.",
     right: "read",
+    guestsAt: "global",
     query: { request: text("The path and query of Consul's request.") },
     answer: named("ConsulAnswer", () =>
       z.object({ status: z.int(), headers: z.record(z.string(), z.string()), body: z.string() }),

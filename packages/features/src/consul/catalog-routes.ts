@@ -44,7 +44,7 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
     return jsonText(c, text, headersOf(query, index, catalog.ageMs(answers.appOf(question))));
   };
   addIdentityRoutes(app, self);
-  addEmptyRoutes(app, answers, waiterOf);
+  addEmptyRoutes(app, api, waiterOf);
   route(app, "GET", "/v1/catalog/datacenters", (c) => json(c, api.regions()));
   route(app, "GET", "/v1/agent/services", (c) => {
     const query = parseQuery(new URL(c.req.url));

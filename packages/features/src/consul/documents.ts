@@ -1,10 +1,21 @@
 /** Machines in Consul's shapes: an app is a service, a worker a node, a region a datacenter. Clients crash on a missing field, so all are there. */
 import { hash32 } from "@patina/base";
 import { checkOf, INDEXES, nodeId, registered, type Service, tagged } from "@patina/consul-protocol";
-import { formatAddress, type ListedMachine, metaOf, REASON_TEXTS, tagsOf, weightOf } from "@patina/endpoints";
+import {
+  formatAddress,
+  isIpv4,
+  isIpv6,
+  type ListedMachine,
+  metaOf,
+  REASON_TEXTS,
+  tagsOf,
+  weightOf,
+} from "@patina/endpoints";
 
 export interface Instance extends ListedMachine {
   readonly app: string;
+  /** The address of its worker, if that is known and another. */
+  readonly nodeHost?: string | undefined;
 }
 
 export function nodeName({ worker, host }: Instance): string {
@@ -12,9 +23,11 @@ export function nodeName({ worker, host }: Instance): string {
 }
 
 export function nodeOf(instance: Instance) {
-  const { region, host } = instance;
+  const { region, nodeHost: host = instance.host } = instance;
   const name = nodeName(instance);
-  const TaggedAddresses = { lan: host, wan: host, ...tagged(host, host) };
+  // Clients expect the fields by family, and a worker's name has none.
+  const ip = isIpv4(host) || isIpv6(host) ? host : instance.host;
+  const TaggedAddresses = { lan: host, wan: host, ...tagged(ip, ip) };
   return {
     ID: nodeId(region, name),
     Node: name,

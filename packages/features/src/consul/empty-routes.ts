@@ -1,11 +1,12 @@
 /**
  * Reads of what Patina lacks, answered as by a Consul in which nobody has stored any. Clients that only look for an optional key need the
- * index and the waiting: without them they ask in a loop, or never begin their work. Writes stay unknown routes.
+ * index and the waiting: without them they ask in a loop, or never begin their work. Writes get status 404.
  */
 import { ConsulError, empty, json, jsonText } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
-import type { Answers, Waiter } from "./answers.js";
+import type { Waiter } from "./answers.js";
 import { parseQuery } from "./query.js";
+import type { CatalogApi } from "./questions.js";
 
 const INDEX = 1;
 const HEADERS = { "x-consul-index": String(INDEX), "x-consul-knownleader": "true", "x-consul-lastcontact": "0" };
@@ -25,7 +26,7 @@ const LISTS = [
 ];
 const ITEMS = ["/v1/config/:kind/:name", "/v1/coordinate/node/:name{.+}"];
 
-export function addEmptyRoutes(app: Hono, answers: Answers, waiterOf: (c: Context) => Waiter): void {
+export function addEmptyRoutes(app: Hono, { answers, onKeyRead }: CatalogApi, waiterOf: (c: Context) => Waiter): void {
   const answer = async (c: Context, isList: boolean): Promise<Response> => {
     const { index, waitMs } = parseQuery(new URL(c.req.url));
     if (index >= INDEX) await answers.waitOut(waitMs, waiterOf(c));
@@ -33,10 +34,14 @@ export function addEmptyRoutes(app: Hono, answers: Answers, waiterOf: (c: Contex
   };
   app.on("GET", LISTS, async (c) => answer(c, true));
   app.on("GET", ITEMS, async (c) => answer(c, false));
-  app.get("/v1/kv/:key{.+}", async (c) => answer(c, false));
+  app.get("/v1/kv/:key{.+}", async (c) => {
+    onKeyRead(c.req.param("key"));
+    return answer(c, false);
+  });
   app.get("/v1/kv/", async (c) => {
     const [isKeys, isTree] = [c.req.query("keys") !== undefined, c.req.query("recurse") !== undefined];
     if (!isKeys && !isTree) throw new ConsulError(400, "Missing key name");
+    onKeyRead("/");
     return answer(c, isKeys);
   });
   app.get("/v1/coordinate/datacenters", (c) => json(c, []));

@@ -8,6 +8,7 @@ import { z } from "zod";
 import type { GlobalContext, RegionalContext } from "../context.js";
 import { lazy } from "../on-demand.js";
 import { Answers } from "./answers.js";
+import { KEY_WARNING, keyWarner } from "./key-reads.js";
 import type { CatalogApi } from "./questions.js";
 
 export { defaultConsulLimits } from "./answers.js";
@@ -31,7 +32,7 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
   sections,
   async start(context, config) {
     const open = lazy(async () => openApi(context));
-    const relay = lazy(async () => (await import("./relay.js")).relayTo(await open()));
+    const relay = lazy(async () => (await import("./relay.js")).relayTo(await open(), context.routers));
     serve(context.routes, API.relayConsul, async (c) => {
       // A worker has its region's machines anyway. A router would have to fetch all regions' ones, which is its operator's choice.
       if ("rib" in context && config.consul === undefined)
@@ -62,6 +63,7 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
     follow: ({ service }) => (service === undefined ? undefined : source.follow?.(catalog.appNamed(service))),
     answers: new Answers(catalog, () => systemNow().monotonicMs),
     self: { datacenter: cluster.name, node: worker, host },
+    onKeyRead: keyWarner((key) => daemon.log.warn({ key }, KEY_WARNING)),
     regions: source.regions,
     mayHave: source.mayHave,
   };

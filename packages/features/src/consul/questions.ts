@@ -13,6 +13,7 @@ export interface CatalogApi {
   readonly follow: (question: Question) => Promise<unknown> | undefined;
   readonly answers: Answers;
   readonly self: Self;
+  readonly onKeyRead: (key: string) => void;
   /** The nearest first. */
   readonly regions: () => readonly string[];
   /** Whether the index lists the app in this region. */
@@ -106,7 +107,7 @@ export function select(catalog: Catalog, { dc, tags, nodeMeta }: Query, service:
       .filter(({ region }) => (dc ?? region) === region)
       .filter(({ region }) => nodeMeta.every((pair) => pair === `region:${region}`))
       .filter(({ row }) => tags.every((wanted) => tagsOf(row).some((tag) => tag.toLowerCase() === wanted)))
-      .map((machine) => ({ ...machine, app })),
+      .map((machine) => ({ ...machine, app, nodeHost: catalog.nodeHost(app, machine) })),
   );
 }
 

@@ -9,6 +9,7 @@ import { addressesForOthers } from "../own-name.js";
 
 /** More addresses would not fit into a datagram, and clients try only a few. */
 const RECORDS_MAX = 16;
+const TTL_SECONDS = 5;
 
 const sections = {
   dns: z
@@ -27,8 +28,10 @@ const sections = {
         .int()
         .min(0)
         .max(3600)
-        .default(5)
-        .describe("How long resolvers may cache an answer. Keep it short, since apps move."),
+        .optional()
+        .describe(
+          "How long resolvers may cache an answer. Keep it short, since apps move. Default: 5, and 0 below `consul`.",
+        ),
       address_column: z.string().min(1).optional().describe("Replaces `endpoints.address_column` in the DNS."),
       only: z.record(z.string(), z.string()).optional().describe("Replaces `endpoints.only` in the DNS."),
     })
@@ -45,12 +48,13 @@ export const dns: Feature<RegionalContext, typeof sections> = {
       registers: [daemon.metrics.registry],
     });
     if (config.dns === undefined) return;
-    const { address, domain, ttl_seconds: ttlSeconds } = config.dns;
+    const { address, domain, ttl_seconds: given } = config.dns;
+    const lifetimes = { ttlSeconds: given ?? TTL_SECONDS, consulTtlSeconds: given };
     const { address_column: addressColumn = endpointRules.addressColumn, only = endpointRules.only } = config.dns;
     const { DnsServer } = await import("./dns-server.js");
     const server = await DnsServer.start({
       address,
-      config: { domain, ttlSeconds, rules: { ...endpointRules, addressColumn, only }, recordsMax: RECORDS_MAX },
+      config: { domain, ...lifetimes, rules: { ...endpointRules, addressColumn, only }, recordsMax: RECORDS_MAX },
       view,
       nowMs: monotonicMs,
       ownRegion,

@@ -32,8 +32,6 @@ export type Meaning =
   | { readonly kind: "exists"; readonly places: readonly RegionPlace[] }
   | { readonly kind: "absent" }
   | { readonly kind: "unknown" }
-  /** Such as a node below `consul`, which another server may know. */
-  | { readonly kind: "foreign" }
   /** Ask again once the view has settled this app. */
   | { readonly kind: "pending"; readonly app: string; readonly need: Need };
 
@@ -70,7 +68,8 @@ export class Reading {
     const isOpen = released === UNKNOWN && this.grounds.every(({ placement }) => placement.regions.length === 0);
     const asConsul =
       consul && (released === undefined || released === ABSENT || isOpen) ? this.#readConsul(consul) : undefined;
-    this.meaning = (isOpen && asConsul === ABSENT ? released : asConsul) ?? released ?? { kind: "foreign" };
+    // Other names below `consul`, such as nodes, are absent. A refusal would end the search list of the resolver that asks.
+    this.meaning = (isOpen && asConsul === ABSENT ? released : asConsul) ?? released ?? ABSENT;
   }
 
   /** Consul has no name without machines. */

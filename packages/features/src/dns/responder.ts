@@ -75,7 +75,7 @@ export class Responder {
     const { config, nowMs, lookup, forOthers, onLeftOut } = options;
     this.#options = options;
     this.#zone = new Zone(config);
-    this.#consul = new Zone({ ...config, domain: CONSUL_DOMAIN });
+    this.#consul = new Zone({ ...config, domain: CONSUL_DOMAIN, ttlSeconds: config.consulTtlSeconds ?? 0 });
     this.#hosts = new HostNames({
       domain: config.domain,
       keepMs: config.ttlSeconds * 1000,
@@ -121,12 +121,11 @@ export class Responder {
     while (own && own.length > 1 && own[0]?.startsWith("_") === true) own.shift(); // The prefix `_http._tcp.` of SRV queries.
     const address = addressIn(labels.join("."));
     if (address !== undefined) {
-      const answers = this.#recordsOf(query, [address]);
+      const answers = this.#recordsOf(query, [address], zone);
       return answers.length > 0 ? { code: CODE.NOERROR, answers } : zone.negative(query, CODE.NOERROR);
     }
     const { meaning, grounds, dependsOnCase } = new Reading({ own, consul }, { view, rules: config.rules, ownRegion });
     if (meaning.kind === "pending") return (again) => view.settled(meaning.app, again, meaning.need);
-    if (meaning.kind === "foreign") return this.#answerForeign(query, arrival, name.toLowerCase());
     if (meaning.kind === "unknown") return { code: CODE.SERVFAIL };
     if (meaning.kind === "absent") return zone.negative(query, CODE.NXDOMAIN);
     const app = grounds.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
@@ -174,10 +173,10 @@ export class Responder {
     return { code: CODE.NOERROR, answers, isTruncated: answers.length < all.length, isForeign: true };
   }
 
-  #recordsOf({ type }: Query, addresses: readonly Bytes[]): Bytes[] {
+  #recordsOf({ type }: Query, addresses: readonly Bytes[], { config } = this.#zone): Bytes[] {
     return addresses
       .filter((address) => type === TYPE.ANY || type === addressType(address))
-      .map((address) => record(QUESTION_NAME, addressType(address), this.#options.config.ttlSeconds, address));
+      .map((address) => record(QUESTION_NAME, addressType(address), config.ttlSeconds, address));
   }
 }
 

@@ -38,7 +38,9 @@ describe.each([
     ["_tcp.service.consul.", "NOERROR"],
     ["service.fra.consul.", "NOERROR"],
     ["ip-0a010203.consul.", "10.1.2.3"],
-    ["host-1.node.consul.", "REFUSED"],
+    ["host-1.node.consul.", "NXDOMAIN"],
+    ["intranet.consul.", "NXDOMAIN"],
+    ["host-1.node.iad.consul.", "NXDOMAIN"],
     ["auth.service", "10.0.0.9"],
     ["primary.db", "NXDOMAIN"],
   ])("%s is %s", async (name, expected) => {
@@ -181,4 +183,15 @@ test.each([
   ],
 ])("the seats %j get the records %j", (seats, records) => {
   expect(recordsBySeats(seats, 16)).toEqual(records);
+});
+
+test.each([
+  [undefined, 0],
+  [7, 7],
+])("with the lifetime %s, answers below `consul` may be cached for %i s", async (consulTtlSeconds, ttl) => {
+  const served = await databases().atRouter({ config: { ...config, consulTtlSeconds } });
+  for (const name of ["primary.db.service.consul.", "ip-0a010203.consul."])
+    expect((await served.ask(name)).answers).toMatchObject([{ ttl }]);
+  expect((await served.ask("nobody.service.consul.")).authorities).toMatchObject([{ ttl, data: { minimum: ttl } }]);
+  expect((await served.ask("auth.service")).answers).toMatchObject([{ ttl: 5 }]);
 });

@@ -20,6 +20,8 @@ export interface DnsConfig {
   readonly domain: string;
   /** How long resolvers may cache an answer. */
   readonly ttlSeconds: number;
+  /** The same below `consul`. By default they may not, as in Consul, whose users move tags such as `primary`. */
+  readonly consulTtlSeconds?: number | undefined;
   /** Which machines are endpoints. */
   readonly rules: EndpointRules;
   /** Addresses per answer. */

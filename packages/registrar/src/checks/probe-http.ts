@@ -1,6 +1,6 @@
 /** An HTTP check, with the redirects that Consul's client follows. */
 import { once } from "node:events";
-import { type IncomingMessage, request as plainRequest } from "node:http";
+import { type ClientRequest, type IncomingMessage, request as plainRequest } from "node:http";
 import { request as secureRequest } from "node:https";
 import { type Attempt, dial, trustOf } from "./connection.js";
 import type { Result } from "./tally.js";
@@ -12,6 +12,18 @@ const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const USUAL_HEADERS = { "user-agent": "Consul Health Check", accept: "text/plain, text/*, */*" };
 /** A redirect to another host does not get these. */
 const PRIVATE_HEADERS = new Set(["authorization", "www-authenticate", "cookie", "cookie2", "host"]);
+
+/** A reply with a longer head is judged by this much of it. */
+const HEAD_BYTES_MAX = 64 << 10;
+const STATUS_LINE = /^HTTP\/\d\.\d +(\d{3})(?: ([^\r\n]*))?\r?\n/;
+
+interface Reply {
+  readonly code: number;
+  readonly phrase: string;
+  readonly location: string | undefined;
+  /** Undefined if Node cannot read the reply. */
+  readonly body: IncomingMessage | undefined;
+}
 
 interface Question {
   readonly url: URL;
@@ -26,29 +38,29 @@ export async function probeHttp(attempt: Attempt, target: string): Promise<Resul
   const headers = { ...USUAL_HEADERS, ...Object.fromEntries(own) };
   let question: Question = { url: new URL(target), method: check.method, headers, body: check.body };
   for (let count = 0; count < REQUESTS_MAX; count++) {
-    const response = await ask(attempt, question);
-    const { statusCode: code = 0, statusMessage = "", headers: answered } = response;
-    if (check.redirects === "follow" && REDIRECTS.has(code) && answered.location !== undefined) {
-      response.destroy();
-      question = redirected(question, code, answered.location);
+    const { code, phrase, location, body } = await ask(attempt, question);
+    if (check.redirects === "follow" && REDIRECTS.has(code) && location !== undefined) {
+      body?.destroy();
+      question = redirected(question, code, location);
       continue;
     }
-    const line = `${code} ${statusMessage}`.trim();
+    const line = `${code} ${phrase}`.trim();
     if (code >= 200 && code < (check.redirects === "pass" ? 400 : 300)) return { status: "passing", output: line };
-    const text = await beginningOf(response, check.outputCharsMax);
+    const text = body === undefined ? "" : await beginningOf(body, check.outputCharsMax);
     return { status: code === 429 ? "warning" : "critical", output: text === "" ? line : `${line} Output: ${text}` };
   }
   return { status: "critical", output: `stopped after ${REQUESTS_MAX} redirects` };
 }
 
-async function ask(attempt: Attempt, question: Question): Promise<IncomingMessage> {
+async function ask(attempt: Attempt, question: Question): Promise<Reply> {
   const { check, signal } = attempt;
   const { url, method, body } = question;
   const headers = { ...question.headers, ...(body === "" ? {} : { "content-length": Buffer.byteLength(body) }) };
   const defaultPort = DEFAULT_PORTS[url.protocol];
   if (defaultPort === undefined) throw new Error(`${url.protocol} is not HTTP`);
   const socket = await dial(attempt, url.hostname.replace(/^\[|\]$/g, ""), Number(url.port || defaultPort));
-  const options = { method, headers, signal, defaultPort };
+  // A check uses its connection once and forwards nothing, so the lenient parser is safe.
+  const options = { method, headers, signal, defaultPort, insecureHTTPParser: true, maxHeaderSize: HEAD_BYTES_MAX };
   const tls = { socket, ...(check.tlsName ? { servername: check.tlsName } : {}) };
   // Node's own agent takes the name for TLS from the header `Host`.
   const request =
@@ -56,7 +68,25 @@ async function ask(attempt: Attempt, question: Question): Promise<IncomingMessag
       ? secureRequest(url, { ...options, ...tls, ...trustOf(check), agent: false })
       : plainRequest(url, { ...options, createConnection: () => socket });
   request.on("error", () => undefined).end(body); // Closing the connection raises an error.
-  return ((await once(request, "response")) as [IncomingMessage])[0];
+  return replyTo(request);
+}
+
+/** Even Node's lenient parser refuses replies that Consul takes, such as one with its length twice. Then the status line decides. */
+async function replyTo(request: ClientRequest): Promise<Reply> {
+  let head = "";
+  request.once("socket", (socket) =>
+    socket.prependListener("data", (bytes: Buffer) => {
+      if (head.length < HEAD_BYTES_MAX) head += bytes.toString("latin1");
+    }),
+  );
+  try {
+    const [body] = (await once(request, "response")) as [IncomingMessage];
+    return { code: body.statusCode ?? 0, phrase: body.statusMessage ?? "", location: body.headers.location, body };
+  } catch (thrown) {
+    const [, code, phrase = ""] = STATUS_LINE.exec(head) ?? [];
+    if (code === undefined || (thrown as NodeJS.ErrnoException).code?.startsWith("HPE_") !== true) throw thrown;
+    return { code: Number(code), phrase, location: /^location: *(\S+)/im.exec(head)?.[1], body: undefined };
+  }
 }
 
 function redirected(before: Question, code: number, location: string): Question {

@@ -1,10 +1,10 @@
 /** Probes against real servers. The comparison with a real Consul, which also has gRPC, is in `ops/e2e`. */
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, createServer as createRawServer } from "node:net";
 import { must } from "@patina/base";
 import { type Dialect, readService } from "@patina/consul-protocol";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { probe } from "./probe.js";
 
 const server = createServer((request, response) => {
@@ -54,4 +54,31 @@ test("an output has neither the password nor the query of its URL", async () => 
 
 test("a gRPC check of a server that speaks something else fails", async () => {
   expect(await run({ grpc: `127.0.0.1:${own.port}` })).toMatch(/^critical gRPC check OWN: ./);
+});
+
+const OK = "HTTP/1.1 200 OK\r\n";
+
+test.each([
+  ["bare line feeds", "HTTP/1.1 200 OK\nContent-Type: text/plain\n\nok\n", "passing"],
+  ["its length twice", `${OK}Content-Length: 2\r\nContent-Length: 2\r\n\r\nok`, "passing"],
+  [
+    "a length and chunks",
+    `${OK}Content-Length: 2\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n`,
+    "passing",
+  ],
+  ["a space before a colon", `${OK}Server : x\r\n\r\n`, "passing"],
+  ["a folded header", `${OK}Server: x\r\n y\r\n\r\n`, "passing"],
+  ["a huge header", `${OK}Cookie: ${"x".repeat(200_000)}\r\n\r\n`, "passing"],
+  ["another version", "HTTP/1.2 200\r\n\r\n", "passing"],
+  ["a body that is too long", `${OK}Content-Length: 1\r\n\r\nok`, "passing"],
+  ["bare line feeds and a failure", "HTTP/1.1 503 Busy\n\nlater", "critical"],
+  ["its length twice and a failure", "HTTP/1.1 500 No\r\nContent-Length: 0\r\nContent-Length: 0\r\n\r\n", "critical"],
+  ["no end of its head", OK, "critical"],
+  ["another protocol", "SSH-2.0-OpenSSH 200\r\n", "critical"],
+])("a reply with %s is judged by its status, as in Consul", async (_, reply, wanted) => {
+  const script = createRawServer((socket) => socket.on("error", () => undefined).once("data", () => socket.end(reply)));
+  onTestFinished(() => void script.close());
+  await once(script.listen(0, own.host), "listening");
+  const http = `http://${own.host}:${(script.address() as AddressInfo).port}/`;
+  expect((await run({ http })).split(" ")[0]).toBe(wanted);
 });

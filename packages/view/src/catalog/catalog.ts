@@ -115,6 +115,13 @@ export class Catalog {
     return region === undefined ? (known.machines ??= list()) : list();
   }
 
+  /** The address of a machine's worker. Undefined if it is the machine's own, or the region's agent is of an earlier release. */
+  nodeHost(app: string, { region, worker = "" }: ListedMachine): string | undefined {
+    const known = this.#regions.get(region);
+    const nodes = known && toldBy(known, app)?.nodes;
+    return nodes !== undefined && Object.hasOwn(nodes, worker) ? nodes[worker] : undefined;
+  }
+
   /** Whether the region has sent this app, although it may still be loading others. */
   hasArrived(region: string, app: string | undefined): boolean {
     return app !== undefined && this.#regions.get(region)?.sizes.has(app) === true;

@@ -119,6 +119,8 @@ export interface RegionPart {
   readonly hosts?: DownWorkers;
   readonly moves?: Moves;
   readonly out?: Out;
+  /** With whole rows: by worker, the address that its agent advertises, if one of its machines has another. */
+  readonly nodes?: Readonly<Record<string, string>>;
   readonly left_out?: number;
   /** The app is beyond the region's limits, so its rows lack their long values. */
   readonly shortened?: true;

@@ -49,8 +49,10 @@ export function withShortNotes<T extends Pick<RegionMachines, "hosts" | "moves">
 export function shortPart(part: AnyPart, columns: Columns): AnyPart {
   const records = (rows: readonly MachineRow[], { hosts }: Pick<RegionMachines, "hosts">): MachineRow[] =>
     rows.map((row) => shortRecord(row, columns, hosts));
-  if (!("regions" in part))
-    return { ...withShortNotes(part, columns), machines: records(part.machines, part), short: true };
+  if (!("regions" in part)) {
+    const { nodes: _nodes, ...rest } = withShortNotes(part, columns);
+    return { ...rest, machines: records(part.machines, part), short: true };
+  }
   const regions = part.regions.map((it) => ({ ...withShortNotes(it, columns), instances: records(it.instances, it) }));
   return { ...part, regions, short: true };
 }

@@ -7,6 +7,7 @@ packages=(python3 make g++ sqlite3 curl jq strace fiu-utils iproute2 nftables fa
   vde-switch vde-wirefilter # delay packets without netem
   prometheus                # promtool
   haproxy caddy nginx-light # proxies that follow the DNS
+  dnsmasq-base              # a resolver in front of Consul and Patina
   podman runc busybox-static python3-consul # containers to register, and a client of Consul
   postgresql-client         # psql
   postgresql                # the answers that the PostgreSQL listener must give

@@ -46,7 +46,7 @@ const FOR_GUESTS: Readonly<Record<string, readonly string[]>> = {
     ...["checkpoints/none/beyond", "link"],
   ],
   global: [
-    ...["apps/none/placement", "apps/none/endpoints", "regions", "members", "index", "placements"],
+    ...["apps/none/placement", "consul", "apps/none/endpoints", "regions", "members", "index", "placements"],
     ...["placements/sums", "placements/parts", "revoked-hosts", "link"],
   ],
 };

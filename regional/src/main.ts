@@ -64,6 +64,7 @@ await runProgram({
         endpointRules,
         view: worker.view,
         ownRegion: config.cluster.name,
+        routers: () => routers.inOrder(daemon.nodeId),
         followCatalog,
         knownHurt,
         isSwitchedOff: () => false,

@@ -21,6 +21,8 @@ export interface RegionalContext extends AgentContext {
   readonly ownRegion?: string;
   /** At the worker that is in charge of its region: the apps that have no passing machine. */
   readonly knownHurt?: () => Answer<Api["listHurtApps"]> | undefined;
+  /** At a worker, the URLs of the routers, the best first. */
+  readonly routers?: () => readonly string[];
   /** All machines of the fleet at a router, and of its region at a worker. The first call begins to follow them. */
   readonly followCatalog: () => FollowedCatalog;
   /** Whether an operator has used `patina switch` on this name. Only routers have switches. */

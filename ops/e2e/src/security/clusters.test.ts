@@ -43,10 +43,10 @@ const FOR_GUESTS: Readonly<Record<string, readonly string[]>> = {
       "queries",
     ],
     ...["border", "border/routers", "border/doubts", "overview", "restore-points", "restore-points/none"],
-    ...["checkpoints/none/beyond", "link", "timeline"],
+    ...["checkpoints/none/beyond", "link", "timeline", "overview/hurt-apps", "overview/workers/none"],
   ],
   global: [
-    ...["apps/none/placement", "apps/none/endpoints", "regions", "members", "index", "placements"],
+    ...["apps/none/placement", "consul", "apps/none/endpoints", "regions", "members", "index", "placements"],
     ...["placements/sums", "placements/parts", "revoked-hosts", "link"],
   ],
 };

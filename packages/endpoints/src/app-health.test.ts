@@ -1,7 +1,7 @@
 /** Which machines count as passing, failing and silent. */
 import { expect, test } from "vitest";
 import { healthOf, isAllFailing } from "./app-health.js";
-import { defaultEndpointRules, listMachines, type MachineRow, troubleOf } from "./judge.js";
+import { AppTrouble, defaultEndpointRules, listMachines, type MachineRow, troubleOf } from "./judge.js";
 import { tagsOf } from "./labels.js";
 import type { Out } from "./out.js";
 
@@ -42,4 +42,19 @@ test.each([
   [undefined, STOPPED, { workers: { w: "drained" } }],
 ] as const)("a row's trouble is %s: %j, %j", (trouble, machine, out) => {
   expect(troubleOf({ region: "iad", instances: [machine], out }, machine, defaultEndpointRules)).toBe(trouble);
+});
+
+test("a row without an address does not hide that an app's endpoints are gone", () => {
+  const job = { ...PASSING, id: "job", worker: "other", address: "" };
+  const causeOf = (...instances: MachineRow[]) => {
+    const trouble = new AppTrouble();
+    trouble.add({ region: "iad", instances, out: { workers: { w: "drained" } } }, defaultEndpointRules);
+    return trouble.cause;
+  };
+  expect([
+    causeOf(job, PASSING),
+    causeOf(PASSING, job),
+    causeOf(job, STOPPED),
+    causeOf({ ...job, worker: "w" }),
+  ]).toEqual(["drained", "drained", undefined, "drained"]);
 });

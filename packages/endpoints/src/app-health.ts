@@ -26,7 +26,7 @@ export function isAllFailing({ passing, failing }: AppHealth): boolean {
 /** As causes of a whole app's trouble in one region. */
 export const CAUSE_TEXTS: Readonly<Record<Cause, string>> = {
   "region-drained": "the region is drained",
-  "region-lost": "the region does not answer",
+  "region-lost": "the routers do not hear the region",
   removed: "the worker was removed",
   drained: "the worker is drained",
   "shut-down": "the worker has shut down",

@@ -16,6 +16,7 @@ export {
 export { cutMachines } from "./cut.js";
 export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.js";
 export {
+  AppTrouble,
   type Contact,
   defaultEndpointRules,
   type DownWorkers,

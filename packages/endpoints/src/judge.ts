@@ -115,8 +115,32 @@ export function troubleOf(
   const { id, reason } = standingOf({ region: region.region, row, hosts: region.hosts }, region.out, rules);
   if (unmetIn(row, rules) !== undefined)
     return isFailing(failedCheck(id, region.out, row)) ? (reason ?? "failed-check") : undefined;
-  const isGiven = (valueOf(row, rules.addressColumn) ?? "") !== "";
-  return reason ?? (isGiven && addressOf(row, rules) === undefined ? "invalid-address" : "passing");
+  return reason ?? (namesAddress(row, rules) && addressOf(row, rules) === undefined ? "invalid-address" : "passing");
+}
+
+/** Sums up an app's rows in one region, a page at a time. */
+export class AppTrouble {
+  #addressed: ReturnType<typeof troubleOf>;
+  #others: ReturnType<typeof troubleOf>;
+
+  add(region: RegionMachines, rules: EndpointRules): void {
+    for (const row of region.instances) {
+      if (this.#addressed === "passing") return;
+      const trouble = troubleOf(region, row, rules);
+      if (namesAddress(row, rules)) this.#addressed = trouble ?? this.#addressed;
+      else if (this.#others !== "passing") this.#others = trouble ?? this.#others;
+    }
+  }
+
+  /** Undefined unless the app is hurt. Rows without an address are no endpoints, so they count only if it has no others. */
+  get cause(): Cause | undefined {
+    const trouble = this.#addressed ?? this.#others;
+    return trouble === "passing" ? undefined : trouble;
+  }
+}
+
+function namesAddress(row: MachineRow, { addressColumn }: EndpointRules): boolean {
+  return (valueOf(row, addressColumn) ?? "") !== "";
 }
 
 /** From the most useful row down: it passes, it is the last resort, it is started, it is not, and it has no address. */

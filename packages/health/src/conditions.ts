@@ -1,7 +1,7 @@
 /** Turns the facts about one cluster into findings, one for each condition. */
 import { type AgentFacts, type ClusterFacts, GLOBAL, type Restore } from "./facts.js";
 import { type Finding, findingOf, type Particulars, titleOf } from "./finding.js";
-import type { FindingName } from "./kinds.js";
+import { type FindingName, IF_GONE } from "./kinds.js";
 import { count, duration } from "./words.js";
 
 /** As the alert PatinaCheckpointBehind. */
@@ -81,7 +81,7 @@ function ofState(cluster: string, facts: AgentFacts): Found[] {
   ];
   const absent = {
     detail: forMs === undefined ? "" : `It has been missed for ${duration(forMs)}`,
-    ...(removal !== undefined && { remedy: `Start its agent. If the host is gone for good, run \`${removal}\`` }),
+    ...(removal !== undefined && { remedy: `${IF_GONE} \`${removal} --dry-run\`` }),
   };
   const since = forMs === undefined ? "" : ` (for ${duration(forMs)})`;
   switch (state) {

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { appStateOf, tallyOf } from "./app-states.js";
-import type { AgentFacts, ClusterFacts } from "./facts.js";
+import type { AgentFacts, ClusterFacts, HurtApps } from "./facts.js";
 import { withEffects } from "./finding.js";
 import { judgeFleet } from "./judge.js";
 import { type FindingName, KINDS, SEVERITIES, severityOf } from "./kinds.js";
@@ -96,8 +96,12 @@ test("a store that refuses writes is one finding, and changes that wait are its 
 
 test("the advice for a silent host can be pasted, and spares another host of its name", () => {
   const remedyOf = (agent: AgentFacts) => judgeFleet({ clusters: [asked("iad", [WELL, agent])] })[0]?.remedy;
-  expect(remedyOf(silent("it's $& here"))).toContain("`patina workers remove 'it'\\''s $& here' --region iad`");
-  expect(remedyOf({ ...silent("pool (node aaaaaaaa)"), removal: "remove --former" })).toContain("`remove --former`");
+  expect(remedyOf(silent("it's $& here"))).toContain(
+    "`patina workers remove 'it'\\''s $& here' --region iad --dry-run`",
+  );
+  expect(remedyOf({ ...silent("pool (node aaaaaaaa)"), removal: "remove --former" })).toContain(
+    "`remove --former --dry-run`",
+  );
 });
 
 test("no finding is lost or goes below a milder one", () => {
@@ -156,4 +160,15 @@ test.each([
     cause: words.split(" ")[1],
   });
   expect(appStateOf(places.map(placeOf), uncounted)).toBe(state);
+});
+
+test("the judge claims no more about apps than is known", () => {
+  const lost = tallyOf("syd", { "region-lost": ["mail"] });
+  const titleOf = (agent: AgentFacts, hurt: HurtApps) =>
+    judgeFleet({ clusters: [asked("syd", [agent])], hurt })[0]?.title;
+  expect([
+    titleOf(silent("a"), { down: lost, degraded: NONE, uncounted: [] }),
+    titleOf(WELL, { down: lost, degraded: NONE, uncounted: [] }),
+    titleOf(silent("a"), { down: NONE, degraded: lost, uncounted: ["fra"] }),
+  ]).toEqual(["1 app is down", "1 app may be down", "At least 1 app is down in one region or more"]);
 });

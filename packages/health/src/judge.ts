@@ -2,7 +2,7 @@
 import { CAUSE_TEXTS } from "@patina/endpoints";
 import { byCause, rankOf } from "./causes.js";
 import { conditionsOf } from "./conditions.js";
-import { type Apps, type FleetFacts, GLOBAL } from "./facts.js";
+import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type HurtApps } from "./facts.js";
 import { agreeing, APPS, type Finding, findingOf } from "./finding.js";
 import { type FindingName, kindOf, KINDS } from "./kinds.js";
 import { count, someOf } from "./words.js";
@@ -12,14 +12,10 @@ const ORDER = new Map(Object.keys(KINDS).map((name, at) => [name, at]));
 
 /** The hurt apps come first. Then follow their possible causes, the most severe first, each with its other effects. */
 export function judgeFleet({ clusters, hurt }: FleetFacts): Finding[] {
-  const isWhole = hurt?.uncounted.length === 0;
-  const apps =
-    hurt === undefined
-      ? clusters.flatMap((it) => (it.hurt ? ofApps("hurt-apps", it.cluster, it.hurt, it.hurt.isWhole) : []))
-      : [
-          ...ofApps("down-apps", GLOBAL, hurt.down, isWhole),
-          ...ofApps("degraded-apps", GLOBAL, hurt.degraded, isWhole),
-        ];
+  const ofRegions = clusters.flatMap((it) =>
+    it.hurt ? ofApps("hurt-apps", it.cluster, it.hurt, it.hurt.isWhole) : [],
+  );
+  const apps = hurt === undefined ? ofRegions : ofFleet(hurt, clusters);
   const uncounted = clusters.flatMap(({ cluster, hurt: own }) => {
     if (!(hurt?.uncounted.includes(cluster) ?? own?.isWhole === false)) return [];
     const detail = "More apps may be hurt there";
@@ -38,10 +34,31 @@ function placeOf({ name, cluster, subject }: Finding): number {
   return name === "lost-region" && subject === cluster ? -1 : (ORDER.get(name) ?? ORDER.size);
 }
 
-function ofApps(name: FindingName, cluster: string, apps: Apps, isWhole: boolean): Finding[] {
+function ofFleet({ down, degraded, uncounted }: HurtApps, clusters: readonly ClusterFacts[]): Finding[] {
+  const isWhole = uncounted.length === 0;
+  // A region that answers the observer and not the routers may still serve its apps.
+  const isOnlyCutOff = ({ region, cause }: Apps["causes"][number]): boolean =>
+    cause === "region-lost" &&
+    clusters.some(
+      (it) => it.cluster === region && it.isAllAsked === true && it.agents.some(({ state }) => state === "running"),
+    );
+  return [
+    ...ofApps("down-apps", GLOBAL, down, isWhole, down.causes.every(isOnlyCutOff) ? "may be down" : undefined),
+    // An uncounted region may not serve them either.
+    ...ofApps("degraded-apps", GLOBAL, degraded, isWhole, isWhole ? undefined : "is down in one region or more"),
+  ];
+}
+
+function ofApps(
+  name: FindingName,
+  cluster: string,
+  apps: Apps,
+  isWhole: boolean,
+  predicate = kindOf(name)[1],
+): Finding[] {
   if (apps.count === 0) return [];
   const where = cluster === GLOBAL ? "" : ` in ${cluster}`;
-  const what = `${count(apps.count, "app")} ${agreeing(kindOf(name)[1], apps.count)}${where}`;
+  const what = `${count(apps.count, "app")} ${agreeing(predicate, apps.count)}${where}`;
   const causes = apps.causes.slice(0, CAUSES_NAMED_MAX).map(({ region, cause }) => `in ${region}, ${causeText(cause)}`);
   const detail = `${someOf(apps.names, apps.count)} (${causes.join("; ")})`;
   const [title, text] = isWhole ? [what, `${what}: ${detail}`] : [`At least ${what}`, `at least ${what}: ${detail}`];

@@ -15,6 +15,8 @@ const DOCTOR = "Test the store with `patina checkpoint doctor`";
 const MEMBERS = "See whom the agents reach with `patina members CLUSTER`";
 const WORKERS = "See the workers with `patina workers list CLUSTER`";
 const CONFIG = "Correct the file, and test it with `patina config check`";
+/** A silent host may only be cut off, and a removal deletes its machines. So the advice ends with the dry run. */
+export const IF_GONE = "Check its agent, and the network to it. If the host is gone for good, begin with";
 const CLOCK = "Repair the host's time service";
 const HURT = "List them with `patina apps list --health hurt`";
 
@@ -89,7 +91,7 @@ const OTHERS = {
   "lost-routers":        ["problem", "does not answer", "Start the routers", "runbooks/lost-global-tier.md"],
   "pending-restore":     ["problem", "has a pending restore", "Wait a minute, and run `patina status` again", "guide/operate/events.md#destructive-commands"],
   "unstarted-restore":   ["warning", "has a restore that no agent has begun", "Start its agents", "runbooks/lost-region.md"],
-  "silent-agent":        ["problem", "does not answer", "Start its agent. If the host is gone for good, run `patina workers remove NAME CLUSTER`", "runbooks/lost-node.md"],
+  "silent-agent":        ["problem", "does not answer", `${IF_GONE} \`patina workers remove NAME CLUSTER --dry-run\``, "runbooks/lost-node.md"],
   "unready-agent":       ["problem", "is not ready", MEMBERS, "guide/operate/troubleshooting.md#an-agent-does-not-start-or-is-not-ready"],
   "expired-certificate": ["problem", "has an expired certificate", "Run `patina fleet renew`", "guide/operate/keys.md#expired-certificates"],
   "unknown-authority":   ["problem", "has a certificate of an unknown authority", "Check PATINA_IDENTITY or PATINA_CA", "guide/operate/security.md#who-may-call-the-api"],

@@ -32,6 +32,8 @@ export interface DrainWait {
 const TIMEOUT_MS = 3000;
 const LOOK_EVERY_MS = 100;
 const ASK_AGAIN_AFTER_MS = 1000;
+/** Routers that are down must not hold up a shutdown for long. */
+const ASKED_AGAIN_MAX = 2;
 /** Routers are asked for so many apps. One link carries the changes of all apps, so the others arrive with them. */
 const APPS_MAX = 200;
 
@@ -54,11 +56,12 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
       return false;
     });
   };
-  for (;;) {
+  for (let askedAgain = 0; ;) {
     const answers = await mapLimited(open, isOpen);
     open = open.filter((_, at) => answers[at]);
     // Busy routers may all miss one question. Without any router's word, nothing is known about the other regions' lists.
-    if (open.length === 0 && isUnconfirmed() && monotonicMs() + ASK_AGAIN_AFTER_MS + TIMEOUT_MS < deadlineMs) {
+    const hasTime = monotonicMs() + ASK_AGAIN_AFTER_MS + TIMEOUT_MS < deadlineMs;
+    if (open.length === 0 && isUnconfirmed() && hasTime && askedAgain++ < ASKED_AGAIN_MAX) {
       await delay(ASK_AGAIN_AFTER_MS);
       for (const api of wait.routers) unasked.delete(api);
       open = toRouters;

@@ -8,6 +8,7 @@ import { type Answer, type API, HURT_APPS_MAX } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import {
   type AppHealth,
+  AppTrouble,
   type Cause,
   type EndpointRules,
   healthOf,
@@ -15,7 +16,6 @@ import {
   isAllFailing,
   listMachines,
   NO_MACHINES,
-  troubleOf,
 } from "@patina/endpoints";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { everySecondsAlone, inSlices, monotonicMs } from "@patina/system";
@@ -228,20 +228,20 @@ class Census {
   *#count(app: string): Generator<boolean, void> {
     const { daemon, vouching, rules } = this.#inputs;
     let health = NO_MACHINES;
-    let trouble: ReturnType<typeof troubleOf>;
+    const trouble = new AppTrouble();
     for (const instances of scanInstances(daemon.store, app, PAGE_ROWS)) {
       // Notes of moves concern the whole app. Each region counts the rows that it has.
       const { hosts, out } = vouching.about(instances, workerColumns(daemon.store));
       const region = { region: "", instances, hosts, ...(out && { out }) };
       health = healthOf(listMachines([region], rules), health);
-      if (health.passing > 0) trouble = "passing";
-      for (const row of instances) if (trouble !== "passing") trouble = troubleOf(region, row, rules) ?? trouble;
+      trouble.add(region, rules);
       yield true;
     }
     this.#record(app, health);
     // No caller can ask for an app with an impossible name, and `unpublishable-apps` reports it.
-    if (trouble === undefined || trouble === "passing" || appNameProblem(app) !== undefined) this.#hurt.delete(app);
-    else this.#hurt.set(app, trouble);
+    const { cause } = trouble;
+    if (cause === undefined || appNameProblem(app) !== undefined) this.#hurt.delete(app);
+    else this.#hurt.set(app, cause);
   }
 
   #record(app: string, health: AppHealth): void {

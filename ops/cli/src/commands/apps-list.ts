@@ -6,6 +6,7 @@ import { findRouter } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
+import { askAnyUpgraded } from "./events.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 type Page = Answer<typeof API.listAppHealth>;
@@ -39,14 +40,14 @@ export function addAppList(apps: Command): void {
 
 async function listApps(options: Flags): Promise<void> {
   const { limit, after, health } = options;
-  const router = await findRouter(await fleetOf(options));
+  const fleet = await fleetOf(options);
+  const router = await findRouter(fleet);
   // Scripts page through the JSON by name, and an app's health may change between two pages.
   const order = options.output === "json" && health === undefined ? "name" : "health";
-  const page = await router.callIfThere(API.listAppHealth, {
-    query: { limit, after, order, ...(health && { health }) },
-  });
+  const query = { limit, after, order, ...(health && { health }) };
+  const page = await askAnyUpgraded(router, fleet.global, async (it) => it.callIfThere(API.listAppHealth, { query }));
   if (page === undefined && health !== undefined)
-    throw new AppError("bad-request", "this router does not know the health of apps", {
+    throw new AppError("bad-request", "no router is new enough to know the health of apps", {
       hint: "Upgrade the routers, or leave out --health.",
     });
   const document = page ?? (await router.call(API.listIndexedApps, { query: { limit, after } }));

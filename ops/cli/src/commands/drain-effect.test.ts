@@ -25,3 +25,9 @@ test("an app without endpoints loses none, and one with a dot has no Consul name
   expect(effectOnApp("db", [], { region: "iad" })).toEqual({ isStranded: false, names: [] });
   expect(effectOnApp("a.b", [endpoint("iad-1")], { region: "iad" })).toEqual({ isStranded: true, names: [] });
 });
+
+test("a machine that does not pass is no other place to run", () => {
+  const endpoints = [endpoint("iad-1"), { ...endpoint("syd-1"), health: "critical" as const }];
+  expect(effectOnApp("db", endpoints, { region: "iad" }).isStranded).toBe(true);
+  expect(effectOnApp("db", endpoints.slice(1), { region: "iad" }).isStranded).toBe(false);
+});

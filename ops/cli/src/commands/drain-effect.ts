@@ -39,7 +39,9 @@ export function withEffect(command: Command, force: string): Command {
 
 /** A name below `service.consul` has only the machines of the caller's region, so it ends although the app runs elsewhere. */
 export function effectOnApp(app: string, endpoints: readonly Endpoint[], { region, worker }: Drained) {
-  const stays = (it: Endpoint): boolean => it.region !== region || (worker !== undefined && it.worker !== worker);
+  const isDrained = (it: Endpoint): boolean => it.region === region && (worker === undefined || it.worker === worker);
+  // A machine of a silent worker or a lost region is listed too, and may well be dead.
+  const stays = (it: Endpoint): boolean => !isDrained(it) && it.health === "passing";
   const namesOf = (some: readonly Endpoint[]): string[] =>
     some.flatMap(({ tags = [] }) => [
       app,
@@ -47,9 +49,9 @@ export function effectOnApp(app: string, endpoints: readonly Endpoint[], { regio
     ]);
   const local = IN_NAME.app.test(app) ? endpoints.filter((it) => it.region === region) : [];
   const staying = new Set(namesOf(local.filter(stays)));
-  const ending = [...new Set(namesOf(local))].filter((name) => !staying.has(name));
+  const ending = [...new Set(namesOf(local.filter(isDrained)))].filter((name) => !staying.has(name));
   return {
-    isStranded: endpoints.length > 0 && !endpoints.some(stays),
+    isStranded: endpoints.some(isDrained) && !endpoints.some(stays),
     names: (ending.includes(app) ? [app] : ending).map((name) => `${name}.service.${CONSUL_DOMAIN}`),
   };
 }

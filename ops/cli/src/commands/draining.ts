@@ -75,7 +75,7 @@ async function askSilent({ silent }: Progress): Promise<{ listing: string[]; una
   return found;
 }
 
-/** Throws `not-ready` if a list still has the machines after the timeout, or no router has confirmed the drain. */
+/** Throws `not-ready` if a list still has the machines after the timeout. Silent routers only cause a warning, so that hosts can shut down without them. */
 export async function drainWith<T extends Progress>(order: Order<T>, flags: WaitFlags): Promise<T> {
   if (flags.wait !== true) return order({});
   const deadlineMs = monotonicMs() + flags.timeout;
@@ -87,18 +87,15 @@ export async function drainWith<T extends Progress>(order: Order<T>, flags: Wait
       [...(answer.listing ?? []), ...behindCut.listing],
       [...(answer.unasked ?? []), ...behindCut.unasked],
     ];
-    if (listing.length === 0 && answer.unconfirmed !== true) {
+    if (listing.length === 0) {
       for (const reason of unasked) note(`${pc.yellow("not confirmed")} ${reason}`);
+      if (answer.unconfirmed === true)
+        note(`${pc.yellow("warning")} no router has confirmed the drain, so other regions may still list the machines`);
       await delay(flags.grace);
       return answer;
     }
     await delay(AGAIN_AFTER_MS);
     if (monotonicMs() < deadlineMs) continue;
-    if (listing.length === 0) {
-      throw new AppError("not-ready", `the drain is ordered, but no router has confirmed it: ${unasked.join("; ")}`, {
-        hint: "Other regions may still list the machines. Run `patina status`, and repeat the command once a router answers.",
-      });
-    }
     throw new AppError(
       "not-ready",
       `the drain is ordered, but these agents still list the machines: ${listing.join(", ")}`,

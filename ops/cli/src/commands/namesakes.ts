@@ -46,9 +46,9 @@ export class Namesakes {
     return new Namesakes();
   }
 
-  /** The nodes that have announced this API. */
-  nodesAt(api: string): string[] {
-    return this.#named.flatMap((it) => (it.api === api ? it.node : []));
+  /** The nodes that have announced this API, and if `worker` is given, under that name. */
+  nodesAt(api: string, worker?: string): string[] {
+    return this.#named.flatMap((it) => (it.api === api && (worker ?? it.worker) === it.worker ? it.node : []));
   }
 
   /** `name`, with the node and the address if another host has or had its worker's name. */

@@ -54,6 +54,8 @@ export function agentFacts(cluster: string, state: AgentState, namesakes: Namesa
     const { ready, reasons } = readiness;
     return { name, state: ready ? "running" : "unready", reasons, reported: reportedIn(readiness), refusal };
   }
+  // An earlier host at this address may have had another name, whose removal would hit the wrong worker.
+  const own = only ?? namesakes.nodesAt(of.api, agent)[0];
   const successor = only && namesakes.successorOf(only);
-  return { name, state: "silent", through: of.through, successor, removal: node && namesakes.removal(node, cluster) };
+  return { name, state: "silent", through: of.through, successor, removal: own && namesakes.removal(own, cluster) };
 }

@@ -1,14 +1,15 @@
 /** `patina workers remove`: the one command that ends a host. It evicts the host, deletes its rows, and with `--revoke` shuts it out for good. */
 import { AppError, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { type Fleet, waitUntil } from "@patina/operator";
+import { findRouter, type Fleet, waitUntil } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { directoryOf } from "../contexts/fleet-dir.js";
-import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { confirmed, destructive, isOnTerminal, type DestructiveFlags } from "../operations/destructive.js";
 import { counted, note, print } from "../output.js";
 import { withDir } from "./dir-option.js";
+import { effectOf, strandedText } from "./drain-effect.js";
 import { type Host, hostOf, isAlive } from "./host-to-remove.js";
 import { type CommonOptions, fleetOf } from "./options.js";
 import { globalOption } from "./region-option.js";
@@ -60,13 +61,8 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
       },
     );
   }
-  if (
-    !(await confirmed(
-      flags,
-      hosts.flatMap((host) => planOf(host, flags)),
-    ))
-  )
-    return;
+  const plans = hosts.map(async (host) => [...planOf(host, flags), ...(await lastMachinesOf(fleet, host, flags))]);
+  if (!(await confirmed(flags, (await Promise.all(plans)).flat()))) return;
   const [removed, lines] = [[] as Removed[], [] as string[]];
   try {
     for (const host of hosts) {
@@ -80,6 +76,16 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
   }
   if (flags.former !== true && flags.revoke !== true)
     note(pc.dim("Its certificate stays valid. If the host is gone for good, run this again with --revoke."));
+}
+
+/** An app without rows is no longer reported as down, so a person hears of it here. A script does not wait for the routers. */
+async function lastMachinesOf(fleet: Fleet, host: Host, flags: Flags): Promise<string[]> {
+  const { name: worker, cluster: region, client, machines = 0 } = host;
+  const isRead = flags.dryRun === true || isOnTerminal();
+  if (!isRead || client === undefined || machines === 0 || flags.former === true || flags.keepRows === true) return [];
+  const { apps = [] } = await client.call(API.getWorker, { path: { name: worker }, query: { apps: true } });
+  const { only_here: stranded } = await effectOf(async () => findRouter(fleet), apps, { region, worker });
+  return stranded?.length ? [`leave apps without a passing machine (${strandedText(stranded)})`] : [];
 }
 
 function planOf({ name, cluster, nodes, client, machines, isRunning, listed }: Host, flags: Flags): string[] {

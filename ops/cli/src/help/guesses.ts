@@ -7,7 +7,7 @@ const GUESSES: Readonly<Record<string, string>> = {
   "apps list": "ls list get ps services service catalog",
   "apps resolve APP": "get machines machine instances endpoints pods lookup",
   "apps explain APP": "describe inspect why",
-  "workers list": "ls list get nodes node hosts host servers",
+  "workers list": "ls list get show nodes node hosts host servers",
   "workers drain": "cordon maint maintenance",
   "workers resume": "uncordon undrain",
   "workers remove": "rm delete evict leave",

@@ -150,6 +150,9 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
       SHOWN_WITHIN_MS,
     );
     await expectStatus(["down-apps", "degraded-apps", "silent-agent"], "iad-1", 7);
+    expect(await outputOf(fleet.patina("workers", "remove", "iad-2", "--dry-run"))).toContain(
+      "1 app runs nowhere else: vision",
+    );
     await page.fill("#search", "AD-2");
     await page.click("main a >> text=iad-2");
     await expectScreen("worker", /iad-2 in iad does not answer[^]*vision[^]*the worker is silent/);

@@ -215,13 +215,11 @@ test("a region is drained only with --force while apps run nowhere else, and its
   await staysRight(["lone"]);
 }, 150_000);
 
-test("a drain that no router confirms is ordered, but its wait fails", async () => {
+test("a drain that no router confirms succeeds as in 0.3.0, and warns", async () => {
   await fleet.host("global-1").stop();
-  const { status, stderr } = await fleet.patina("workers", "drain", "fra-1", ...WAIT, "--timeout", "1s");
-  expect([status, stderr]).toEqual([EXIT.unreachable, expect.stringContaining("no router has confirmed")]);
-  const waiting = patina("workers", "drain", "fra-1", ...WAIT);
+  const { status, stderr } = await fleet.patina("workers", "drain", "fra-1", ...WAIT);
+  expect([status, stderr]).toEqual([EXIT.ok, expect.stringContaining("no router has confirmed")]);
   await fleet.host("global-1").start();
-  expect(await waiting).toContain("is drained");
   await patina("workers", "resume", "fra-1");
 }, 150_000);
 

@@ -92,13 +92,16 @@ function AppHeadline(props: {
   };
   const out = machines.filter(({ tone }) => tone === "bad");
   const reasons = [...new Set(out.flatMap(({ why }) => why ?? []))];
-  const isDown = judged?.health === "down";
+  // A region of 0.3.0 does not list its hurt apps, and the placement has its machines.
+  const isDown =
+    judged?.health === "down" || (out.length > 0 && !machines.some(({ tone }) => tone === "good" || tone === "warn"));
+  const isHurt = isDown || hurt.length > 0;
   const where = isDown ? "" : ` in ${listed(hurt.map(({ region }) => region))}, and runs in ${listed(serving)}`;
   const usual = missing.length + out.length > 0 ? "warn" : serving.length > 0 ? "good" : "idle";
   return (
     <Headline
-      tone={judged !== undefined && hurt.length > 0 ? APP_TONES[judged.health] : usual}
-      title={hurt.length > 0 ? `${app} is down${where}` : titles[result]}
+      tone={isHurt ? APP_TONES[isDown ? "down" : "degraded"] : usual}
+      title={isHurt ? `${app} is down${where}` : titles[result]}
     >
       {hurt.map(({ region, cause }) => `In ${region}, ${causeText(cause)}. `)}
       {endpoints !== undefined &&
@@ -106,7 +109,7 @@ function AppHeadline(props: {
       {out.length > 0 &&
         `${count(out.length, "machine")} ${out.length === 1 ? "does" : "do"} not pass: ${reasons.join("; ")}. `}
       {missing.length > 0 && `No answer from ${missing.map(({ region }) => region).join(", ")}. `}
-      {hurt.length > 0 && <code>patina apps explain {shellWord(app)}</code>}
+      {isHurt && <code>patina apps explain {shellWord(app)}</code>}
     </Headline>
   );
 }
@@ -125,7 +128,7 @@ function RegionCard({
   const passing = <Share part={meant.filter(({ tone }) => tone !== "bad").length} whole={meant.length} />;
   const isLive = source === "region";
   const standing =
-    place?.cause === undefined
+    place?.cause === undefined && (meant.length === 0 || meant.some(({ tone }) => tone !== "bad"))
       ? ({ tone: isLive ? "good" : "warn", word: isLive ? "live" : "last known" } as const)
       : ({ tone: "bad", word: "down" } as const);
   return (

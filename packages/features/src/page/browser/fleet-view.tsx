@@ -24,7 +24,14 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
   const running = sum(({ report, failure }) => (failure === null ? (report?.workers.alive ?? 0) : 0));
   const figures: Fact[] = [
     ["Regions healthy", <Share part={healthy} whole={regions.length} />],
-    ["Workers running", <Share part={running} whole={sum(({ report }) => workerCount(report))} />],
+    [
+      "Workers running",
+      <Share
+        part={running}
+        whole={sum(({ report }) => workerCount(report))}
+        isOpen={regions.some(({ report }) => report === null)}
+      />,
+    ],
     ["Routers running", <Share part={routers.workers.alive ?? 0} whole={workerCount(routers)} />],
     ["Apps", number(apps)],
   ];

@@ -78,10 +78,11 @@ export function Facts({ kind, facts }: { kind: "figures" | "facts"; facts: reado
   );
 }
 
-export function Share({ part, whole }: { part: number; whole: number }): JSX.Element {
+/** With `isOpen`, the whole is only partly known. */
+export function Share({ part, whole, isOpen = false }: { part: number; whole: number; isOpen?: boolean }): JSX.Element {
   return (
     <>
-      {number(part)} <small>of {number(whole)}</small>
+      {number(part)} <small>of {isOpen ? `over ${number(whole)}` : number(whole)}</small>
     </>
   );
 }

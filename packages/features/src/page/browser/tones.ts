@@ -36,6 +36,11 @@ export function regionFindings(region: RegionOverview): Finding[] {
 /** A region is called healthy only once it has answered. */
 export function standingOf(region: RegionOverview): { readonly tone: Tone; readonly word: string } {
   const [worst] = regionFindings(region);
-  if (worst !== undefined) return { tone: TONES[worst.severity], word: worst.name.replaceAll("-", " ") };
+  if (worst !== undefined) return { tone: TONES[worst.severity], word: wordOf(worst) };
   return region.report === null ? { tone: "idle", word: "asking" } : { tone: "good", word: "healthy" };
+}
+
+/** One drained worker must not read like a drained region. */
+function wordOf({ name }: Finding): string {
+  return name === "drained" ? "has a drain" : name.replaceAll("-", " ");
 }

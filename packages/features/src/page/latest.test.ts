@@ -1,0 +1,17 @@
+/** What callers get while a shared request is under way. */
+import { expect, test } from "vitest";
+import { Latest } from "./latest.js";
+
+test.each([
+  [2000, "down"],
+  [40_000, null],
+])("%i ms after a failure, a caller that does not wait for the slow next answer gets %s", async (laterMs, failure) => {
+  let nowMs = 0;
+  const ask = async (): Promise<string> =>
+    nowMs === 0 ? Promise.reject(new Error("down")) : new Promise(() => undefined);
+  const latest = new Latest(ask, 1000, () => nowMs);
+  await latest.refresh(1000);
+  nowMs = laterMs;
+  await latest.refresh(0);
+  expect(latest.failure).toBe(failure);
+});

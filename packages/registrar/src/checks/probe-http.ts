@@ -16,6 +16,8 @@ const PRIVATE_HEADERS = new Set(["authorization", "www-authenticate", "cookie", 
 /** A reply with a longer head is judged by this much of it. */
 const HEAD_BYTES_MAX = 64 << 10;
 const STATUS_LINE = /^HTTP\/\d\.\d +(\d{3})(?: ([^\r\n]*))?\r?\n/;
+/** Such as `100 Continue`. */
+const INTERIM_HEADS = /^(?:HTTP\/\d\.\d +1\d\d[^]*?\n\r?\n)+/;
 
 interface Reply {
   readonly code: number;
@@ -83,6 +85,7 @@ async function replyTo(request: ClientRequest): Promise<Reply> {
     const [body] = (await once(request, "response")) as [IncomingMessage];
     return { code: body.statusCode ?? 0, phrase: body.statusMessage ?? "", location: body.headers.location, body };
   } catch (thrown) {
+    head = head.replace(INTERIM_HEADS, "");
     const [, code, phrase = ""] = STATUS_LINE.exec(head) ?? [];
     if (code === undefined || (thrown as NodeJS.ErrnoException).code?.startsWith("HPE_") !== true) throw thrown;
     return { code: Number(code), phrase, location: /^location: *(\S+)/im.exec(head)?.[1], body: undefined };

@@ -69,6 +69,7 @@ test.each([
   ["a space before a colon", `${OK}Server : x\r\n\r\n`, "passing"],
   ["a folded header", `${OK}Server: x\r\n y\r\n\r\n`, "passing"],
   ["a huge header", `${OK}Cookie: ${"x".repeat(200_000)}\r\n\r\n`, "passing"],
+  ["an interim head", `HTTP/1.1 100 Continue\r\n\r\n${OK}Content-Length: 0\r\nContent-Length: 0\r\n\r\n`, "passing"],
   ["another version", "HTTP/1.2 200\r\n\r\n", "passing"],
   ["a body that is too long", `${OK}Content-Length: 1\r\n\r\nok`, "passing"],
   ["bare line feeds and a failure", "HTTP/1.1 503 Busy\n\nlater", "critical"],

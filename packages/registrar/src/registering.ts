@@ -11,7 +11,7 @@ import type { ContainerSettings } from "./containers/container.js";
 import { Docker } from "./containers/docker.js";
 import { ServiceFiles } from "./files/service-files.js";
 import type { ConsulApi } from "./follow/consul-api.js";
-import { FollowedConsul } from "./follow/followed-consul.js";
+import { FollowedConsul, type Names } from "./follow/followed-consul.js";
 import { chooseConsulSource } from "./follow/switching.js";
 import { Lease } from "./lease.js";
 import { type Source, type SourceName, SOURCES } from "./listing.js";
@@ -60,7 +60,7 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
   const statesIn = (rows: StoredRows): Map<string, string> =>
     new Map([...rows].map(([id, { state }]) => [id, String(state)]));
   const earlier = new Map([...stored].map(([name, rows]) => [name, statesIn(rows)]));
-  const keptMaintenance = agent === undefined ? new Registrations(place).listing().maintenance : undefined;
+  const keptMaintenance = sources.has("consul") ? undefined : new Registrations(place).listing().maintenance;
   const health = new Health({ worker: address, earlier, keptMaintenance, reports: new TtlReports(place, say) });
   const registrars = [...sources].map(([name, source]) => {
     const parts = { rows: new OwnRows(client, node, name), lease: new Lease(client, name), health };
@@ -106,9 +106,11 @@ async function openSources(
   const catalog = consul?.catalog === undefined ? ownAgent(client) : consulListener(consul.catalog);
   const agent = consul && new ConsulAgent({ address: consul.address, catalog, place, self, say });
   if (agent !== undefined) sources.set("consul", agent);
-  const storedIds = async (): Promise<Iterable<string>> =>
-    (await new OwnRows(client, self.node, "consul").read()).rows.keys();
-  if (fromConsul !== undefined) sources.set("consul", new FollowedConsul(fromConsul, storedIds));
+  const stored = async (): Promise<Names> => {
+    const { rows } = await new OwnRows(client, self.node, "consul").read();
+    return new Map([...rows].map(([id, { app }]) => [id, String(app)]));
+  };
+  if (fromConsul !== undefined) sources.set("consul", new FollowedConsul(fromConsul, stored));
   return { sources, agent };
 }
 

@@ -1,6 +1,6 @@
 /** Reads from a real Consul, which it finds by Consul's usual variables. It sends only GET requests. */
 import { once } from "node:events";
-import { readdirSync } from "node:fs";
+import { readdirSync, statSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { Agent, get as getSecurely } from "node:https";
 import { join } from "node:path";
@@ -18,7 +18,21 @@ const ANSWER_CHARS_MAX = 64 << 20;
 /** Of Consul's own words in an error. */
 const REASON_CHARS_MAX = 200;
 const HINT = "Check CONSUL_HTTP_ADDR, and for TLS CONSUL_HTTP_SSL and CONSUL_CACERT.";
+const FILE_HINT = "Correct the variable CONSUL_* that names it.";
 export const TOKEN_HINT = "Set CONSUL_HTTP_TOKEN or CONSUL_HTTP_TOKEN_FILE to a token that may read all services.";
+
+/** Consul gives a service's health with these: passing, warning and critical. */
+export const HEALTH_STATUSES = [200, 429, 503];
+
+/** Consul tidies a path before it reads it, even an encoded one. So none can name the id `http://a` or `..`. */
+export function fitsPath(name: string): boolean {
+  return !/(^|\/)(\/|\.\.?(\/|$))/.test(name);
+}
+
+/** Unlike any list, this path gets status 403 for a token that may not read the name. */
+export function healthOfName(name: string): string {
+  return `/v1/agent/health/service/name/${encodeURIComponent(name)}`;
+}
 
 interface Reply {
   readonly status: number;
@@ -34,10 +48,11 @@ export class ConsulApi {
   /** Throws `config-invalid`. */
   constructor(env: Environment) {
     const address = (this.#address = env["CONSUL_HTTP_ADDR"] || USUAL_ADDRESS);
-    const isSecure = address.startsWith("https://") || /^(1|t|true)$/i.test(env["CONSUL_HTTP_SSL"] ?? "");
+    const scheme = /^(https?):\/\//.exec(address)?.[1];
+    const isSecure = scheme === undefined ? /^(1|t|true)$/i.test(env["CONSUL_HTTP_SSL"] ?? "") : scheme === "https";
     const socketPath = /^unix:\/\/(.+)/.exec(address)?.[1];
     const host = socketPath === undefined ? address.replace(/^https?:\/\//, "").replace(/\/$/, "") : "localhost";
-    const url = `http${isSecure ? "s" : ""}://${host}`;
+    const url = `http${isSecure ? "s" : ""}://${/^:\d/.test(host) ? "127.0.0.1" : ""}${host}`;
     if (!URL.canParse(url) || /@|:\/\//.test(host))
       throw new AppError("config-invalid", "CONSUL_HTTP_ADDR is no address", {
         hint: "Write HOST:PORT, https://HOST:PORT or unix:///PATH, without a password.",
@@ -99,8 +114,7 @@ export class ConsulApi {
   /** Keeps its connection for as long as the certificates stay the same. */
   #agent(): Agent {
     const { CONSUL_CAPATH: dir, CONSUL_TLS_SERVER_NAME: servername, CONSUL_HTTP_SSL_VERIFY: verify = "" } = this.#env;
-    const inDir = (path: string): string[] => readdirSync(path).map((name) => textOf(join(path, name)));
-    const ca = this.#file("CONSUL_CACERT") ?? (dir ? inDir(dir) : undefined);
+    const ca = this.#file("CONSUL_CACERT") ?? (dir ? textsBelow(dir) : undefined);
     const files = { ca, cert: this.#file("CONSUL_CLIENT_CERT"), key: this.#file("CONSUL_CLIENT_KEY") };
     const settings = JSON.stringify(files);
     if (this.#secure?.settings === settings) return this.#secure.agent;
@@ -122,5 +136,15 @@ export class ConsulApi {
 }
 
 function textOf(path: string): string {
-  return readTextFile(path, { code: "config-invalid", hint: "Correct the variable CONSUL_* that names it." });
+  return readTextFile(path, { code: "config-invalid", hint: FILE_HINT });
+}
+
+/** Like Consul, it also reads the directories inside. */
+function textsBelow(dir: string): string[] {
+  try {
+    const paths = readdirSync(dir, { recursive: true, encoding: "utf8" }).map((name) => join(dir, name));
+    return paths.filter((path) => statSync(path).isFile()).map(textOf);
+  } catch (cause) {
+    throw new AppError("config-invalid", `CONSUL_CAPATH: ${messageOf(cause)}`, { cause, hint: FILE_HINT });
+  }
 }

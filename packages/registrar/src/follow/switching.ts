@@ -9,7 +9,8 @@ import { forgetState, StateFile, type StatePlace } from "../state-file.js";
 /** Throws `not-drained` for a switch on a worker whose services get traffic. After any other, the former source's state is forgotten. */
 export async function chooseConsulSource(client: PatinaClient, place: StatePlace, follows: boolean): Promise<void> {
   const marker = new StateFile<true>(place, "follows");
-  const isSwitch = follows ? new Registrations(place).listing().services.length > 0 : marker.read() === true;
+  const hasFollowed = marker.read() === true;
+  const isSwitch = follows ? new Registrations(place).listing().services.length > 0 : hasFollowed;
   if (isSwitch) {
     const { rows } = await new OwnRows(client, place.worker, "consul").read();
     const { out } = await client.call(API.getWorker, { path: { name: place.worker } });
@@ -18,7 +19,10 @@ export async function chooseConsulSource(client: PatinaClient, place: StatePlace
       throw new AppError("not-drained", `${place.worker} has services from ${was}, which ${now} would delete`, {
         hint: `Run \`patina workers drain ${place.worker} --wait\` first, and let the services register again afterwards.`,
       });
-    forgetState(place, ["registered", "additions", "follows"]);
   }
+  // The worker's own checks and maintenance are also left where no service is.
+  if (follows || hasFollowed) forgetState(place, ["registered", "additions"]);
+  // An existing marker is not written again, so a full disk prevents no restart.
   if (follows) marker.write(true);
+  else if (hasFollowed) forgetState(place, ["follows"]);
 }

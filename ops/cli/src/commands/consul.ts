@@ -1,7 +1,7 @@
 /** `patina consul compare`: says whether Consul's callers would get the same instances from Patina. */
 import { AppError, EXIT } from "@patina/base";
 import { findRegionAgent } from "@patina/operator";
-import { compareCatalogs, type Compared, ConsulApi, datacentersOf } from "@patina/registrar";
+import { assertMayRead, compareCatalogs, type Compared, ConsulApi, datacentersOf } from "@patina/registrar";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { counted, print, renderTable } from "../output.js";
@@ -44,6 +44,7 @@ async function compare(services: readonly string[], flags: CompareFlags): Promis
     throw new AppError("bad-request", `Consul has no datacenter ${named}`, {
       hint: `Name one of ${all.join(", ")} with --datacenter, or set CONSUL_HTTP_ADDR to an agent of that datacenter.`,
     });
+  await assertMayRead(consul, services);
   const results: Result[] = [];
   for (const datacenter of named === undefined ? all : [named]) {
     const region = flags.region ?? (Object.hasOwn(fleet.regions, datacenter) ? datacenter : null);
@@ -51,10 +52,12 @@ async function compare(services: readonly string[], flags: CompareFlags): Promis
     const pair = { consul, datacenter, region: agent, isOfConsulNodes: flags.consulNodes === true };
     results.push({ datacenter, region, ...(await compareCatalogs(pair, services, flags.within * 1000)) });
   }
-  print(flags.output, { datacenters: results }, () => results.map(textOf).join(""));
+  const unknown = services.filter((name) => results.every((it) => it.unknown.includes(name.toLowerCase())));
+  const lacking = unknown.map((name) => `neither side has the service ${name}\n`);
+  print(flags.output, { datacenters: results }, () => [...results.map(textOf), ...lacking].join(""));
   if (results.some(({ differences }) => differences.length > 0)) process.exitCode = EXIT.findings;
   // A misspelt service, or a token without rights, must not pass for a finished move.
-  else if (results.every((it) => it.services === 0)) process.exitCode = EXIT.absent;
+  else if (unknown.length > 0 || results.every((it) => it.services === 0)) process.exitCode = EXIT.absent;
 }
 
 function textOf({ datacenter, services, instances, differences }: Result): string {

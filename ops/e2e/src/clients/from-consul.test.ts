@@ -72,6 +72,11 @@ async function expectLogged(line: RegExp, cause: () => Promise<unknown>): Promis
   await expect.poll(() => registrar.log().slice(length), SOON).toMatch(line);
 }
 
+async function reloadWith(services: readonly object[]): Promise<void> {
+  writeFileSync(join(dir, "services.json"), JSON.stringify({ services }));
+  await admin("agent/reload");
+}
+
 async function compare(args: readonly string[], env: object = {}): Promise<CommandResult> {
   const ofConsul = { CONSUL_HTTP_ADDR: `127.0.0.1:${port}`, CONSUL_HTTP_TOKEN: MASTER };
   return runPatina(["consul", "compare", ...args], { ...fleet.env, ...ofConsul, ...env });
@@ -96,7 +101,15 @@ beforeAll(async () => {
     key_file: join(dir, "iad-server-consul-0-key.pem"),
   };
   writeFileSync(join(dir, "config.json"), JSON.stringify(config));
-  consul = worker.startService("consul", ["consul", "agent", "-config-file", join(dir, "config.json")]);
+  writeFileSync(join(dir, "services.json"), "{}");
+  consul = worker.startService("consul", [
+    "consul",
+    "agent",
+    "-config-file",
+    join(dir, "config.json"),
+    "-config-file",
+    join(dir, "services.json"),
+  ]);
   await until("Consul has a leader", async () => succeeds(admin("acl/policy", { Name: "unused" })), SOON.timeout);
   policy = must((await admin("acl/policy", { Name: "patina", Rules: READ_ALL }))["ID"], "a policy");
   await giveToken();
@@ -120,6 +133,33 @@ test("services keep their tags, weights, meta, checks and maintenance", needs("c
   // The token may not read the node.
   await expectLogged(/db\/1: maintenance: kernel/, async () => admin("agent/maintenance?enable=true&reason=kernel"));
   await admin("agent/maintenance?enable=false");
+  await expectRows(WEB, DB);
+});
+
+test("a service whose id no path can name loses its row, and its namesake keeps its own", needs("consul"), async () => {
+  const place = { address: "127.0.0.23", port: 1, token: MASTER };
+  await reloadWith([
+    { id: "http://a", name: "web", ...place },
+    { id: "..", name: "dots", ...place },
+  ]);
+  await expectRows(WEB, "http://a started 127.0.0.23:1", DB, ".. started 127.0.0.23:1");
+  await reloadWith([]);
+  await expectRows(WEB, DB);
+});
+
+test("a reload of hundreds of services starts no failing one, and removes none", needs("consul"), async () => {
+  const ids = Array.from({ length: 400 }, (_, at) => `many-${at}`);
+  for (const ID of ids) await admin("agent/service/register", { ID, Name: "many", Check: { TTL: "1h" } });
+  const sql = "SELECT count(*) FROM machines WHERE app = 'many' AND state = 'stopped'";
+  await expect.poll(async () => (await worker.client.query(sql)).rows, SOON).toEqual([[ids.length]]);
+  const { length } = registrar.log();
+  for (let round = 0; round < 3; round++) {
+    await admin("agent/reload");
+    await expectLogged(/late is started/, async () => admin("agent/service/register", { Name: "late" }));
+    await expectLogged(/late: removed/, async () => admin("agent/service/deregister/late"));
+  }
+  expect(registrar.log().slice(length)).not.toMatch(/many-\d+: (removed|many is started)/);
+  for (const id of ids) await admin(`agent/service/deregister/${id}`);
   await expectRows(WEB, DB);
 });
 
@@ -151,14 +191,18 @@ test("the comparison's status tells equal from different, empty, refused and dow
   await worker.client.transact([
     "INSERT INTO machines (id, app, state, address) VALUES ('x', 'web', 'started', '10.0.0.1:1')",
   ]);
+  const onlyWeb = await admin("acl/policy", { Name: "web", Rules: 'service "web" { policy = "read" }' });
+  const { SecretID } = await admin("acl/token", { Policies: [{ ID: onlyWeb["ID"] }] });
   const [planted, ...others] = await Promise.all([
     compare(["web", "--within", "0", "-o", "json"]),
     compare(["typo"]),
     compare([], { CONSUL_HTTP_TOKEN: "unknown" }),
     compare([], { CONSUL_HTTP_ADDR: `unix://${dir}/none.sock` }),
     compare(["--region", "fra"]),
+    compare(["db", "typo"]),
+    compare([], { CONSUL_HTTP_TOKEN: SecretID }),
   ]);
-  expect([planted, ...others].map(({ status }) => status)).toEqual([7, 3, 1, 4, 2]);
+  expect([planted, ...others].map(({ status }) => status)).toEqual([7, 3, 1, 4, 2, 3, 1]);
   expect(JSON.parse(planted.stdout)).toMatchObject({
     datacenters: [{ region: "iad", differences: [{ service: "web", id: "x", consul: "absent", patina: "passing" }] }],
   });
@@ -233,4 +277,12 @@ test("only a drained worker switches to --consul, which then has Consul's meanin
   await fleet.host("global-1").kill();
   expect([(await ask("health/service/db?dc=fra")).status, await read("catalog/datacenters")]).toEqual([500, ["iad"]]);
   expect(await read("health/service/db")).toMatchObject(own);
+
+  // The way back, from a worker in maintenance that has no service left.
+  await ask("agent/maintenance?enable=true", { method: "PUT" });
+  await ask("agent/service/deregister/db", { method: "PUT" });
+  await expectRows();
+  await registrar.stop();
+  registrar = register("--from-consul");
+  await expectRows(WEB, DB);
 });

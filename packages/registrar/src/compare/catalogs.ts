@@ -3,16 +3,18 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { defaultPort } from "@patina/consul-protocol";
 import { API } from "@patina/contract";
-import { formatAddress, isIpv4, isIpv6, isReservedTag } from "@patina/endpoints";
+import { formatAddress, isIpv4, isIpv6, isReservedTag, parseAddress } from "@patina/endpoints";
 import { lastingFindings, mapLimited } from "@patina/operator";
 import { addressesOfName } from "@patina/system";
 import { z } from "zod";
 import { isPlain, listedCheck, listedService } from "../follow/agent-state.js";
-import type { ConsulApi } from "../follow/consul-api.js";
+import { type ConsulApi, healthOfName, TOKEN_HINT } from "../follow/consul-api.js";
 import { type Difference, differencesOf, type Instance } from "./differences.js";
 
 /** Consul's agent takes 200 connections from one address, and other programs need some. */
 const READS_AT_ONCE_MAX = 8;
+/** Only a rule for all services covers this name. */
+const ANY_SERVICE = "~any";
 
 const namesShape = z.record(z.string(), z.unknown());
 const nodeShape = z.object({ Node: z.string(), Address: z.string() });
@@ -40,10 +42,21 @@ export interface Compared {
   readonly services: number;
   readonly instances: number;
   readonly differences: readonly Difference[];
+  /** The services that were asked for, and that neither side has. */
+  readonly unknown: readonly string[];
 }
 
 export async function datacentersOf(consul: ConsulApi): Promise<string[]> {
   return consul.read("/v1/catalog/datacenters", z.array(z.string()));
+}
+
+/** Consul silently leaves out what a token may not read, and Patina lacks the same if its registrars have that token. Throws `consul-refused`. */
+export async function assertMayRead(consul: ConsulApi, only: readonly string[]): Promise<void> {
+  for (const name of only.length === 0 ? [ANY_SERVICE] : only) {
+    if ((await consul.ask(healthOfName(name))).status !== 403) continue;
+    const what = only.length === 0 ? "all services" : `the service ${name}`;
+    throw new AppError("consul-refused", `Consul's token may not read ${what}`, { hint: TOKEN_HINT });
+  }
 }
 
 /** Without `only`, all services. Returns the differences that have lasted for `withinMs`. */
@@ -81,8 +94,10 @@ async function look(pair: Pair, wanted: ReadonlySet<string> | undefined): Promis
   const ips = await ipsOfNames(ours, new Set(theirs.map(hostOf)));
   const inConsul = theirs.map((it) => instanceOf(it, hostOf(it)));
   const inPatina = ours.map((it) => instanceOf(it, ips.get(hostOf(it)) ?? hostOf(it)));
+  const services = new Set([...inConsul, ...inPatina].map(({ service }) => service));
   return {
-    services: new Set([...inConsul, ...inPatina].map(({ service }) => service)).size,
+    services: services.size,
+    unknown: [...(wanted ?? [])].filter((name) => !services.has(name)),
     instances: inConsul.filter(({ failure }) => failure === undefined).length,
     differences: differencesOf(inConsul, inPatina, workers && (workers.details ?? [])),
   };
@@ -129,13 +144,15 @@ function namesOf({ Node, Address }: Entry["Node"]): string[] {
 }
 
 function hostOf({ Node, Service }: Entry): string {
-  return Service.Address || Node.Address;
+  const host = Service.Address || Node.Address;
+  return parseAddress(host)?.host ?? host; // As a row has it: a name in lower case, and without its last dot.
 }
 
 function instanceOf({ Node, Service, Checks }: Entry, host: string): Instance {
   const worst = ["critical", "warning"].flatMap((status) => Checks.find((it) => it.Status === status) ?? [])[0];
   return {
     service: Service.Service.toLowerCase(),
+    spelling: Service.Service,
     node: Node.Node,
     id: Service.ID,
     address: formatAddress(host, Service.Port || defaultPort(Service.Ports)),

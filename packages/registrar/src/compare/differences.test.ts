@@ -2,7 +2,16 @@
 import { expect, test } from "vitest";
 import { differencesOf, type Instance, type Worker } from "./differences.js";
 
-const WEB: Instance = { service: "web", node: "n", id: "a", address: "h:1", tags: [], weight: 1, failure: undefined };
+const WEB: Instance = {
+  service: "web",
+  spelling: "web",
+  node: "n",
+  id: "a",
+  address: "h:1",
+  tags: [],
+  weight: 1,
+  failure: undefined,
+};
 const failing = (status: string): Partial<Instance> => ({ failure: { status, text: "disk is full" } });
 
 function found(consul: readonly Partial<Instance>[], patina: readonly Partial<Instance>[], workers?: Worker[]): string {
@@ -17,6 +26,11 @@ test.each<[Partial<Instance>[], Partial<Instance>[], RegExp]>([
   [[{}], [{ id: "n/file/a" }], /^$/],
   [[failing("critical")], [], /^$/],
   [[failing("warning")], [{ ...failing("critical"), weight: 2 }], /^$/],
+  [[failing("critical")], [failing("critical")], /^$/],
+  [[failing("warning")], [], /^passing warning absent: /],
+  [[failing("critical")], [failing("warning")], /^passing critical warning: /],
+  [[], [failing("warning")], /^passing absent warning: /],
+  [[{}, { id: "b", spelling: "Web" }], [{}, { id: "b", spelling: "Web" }], /^name web Web: [^\n]*one spelling$/],
   [[{}], [{ tags: ["b"], weight: 2 }], /^tags \[\] \["b"\]: .*\nweight 1 2: /],
   [[{}], [{ address: "i:1" }], /^address h:1 i:1: .*--address$/],
   [[{}], [failing("critical")], /^passing passing critical: disk is full$/],

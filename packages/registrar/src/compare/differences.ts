@@ -3,6 +3,8 @@
 export interface Instance {
   /** In lower case, since Consul's names ignore it. */
   readonly service: string;
+  /** As it was registered. */
+  readonly spelling: string;
   readonly node: string;
   readonly id: string;
   /** `HOST:PORT`. */
@@ -18,7 +20,7 @@ export interface Difference {
   readonly service: string;
   readonly node: string;
   readonly id: string;
-  readonly field: "passing" | "address" | "tags" | "weight";
+  readonly field: "passing" | "name" | "address" | "tags" | "weight";
   readonly consul: string;
   readonly patina: string;
   readonly reason: string;
@@ -54,19 +56,37 @@ export function differencesOf(
   const ofConsul = consul.flatMap((theirs) => {
     const ours = partners.get(theirs);
     if (ours !== undefined) return between(theirs, ours);
-    return theirs.failure ? [] : differing(theirs, "passing", ["passing", "absent"], whyAbsent(theirs, workers));
+    return isUsed(theirs) ? differing(theirs, "passing", [statusOf(theirs), "absent"], whyAbsent(theirs, workers)) : [];
   });
   const why = "its row does not come from Consul, or Consul's token may not read its service or node";
   const ofPatina = [...unpaired].flatMap((it) =>
-    it.failure ? [] : differing(it, "passing", ["absent", "passing"], why),
+    isUsed(it) ? differing(it, "passing", ["absent", statusOf(it)], it.failure?.text ?? why) : [],
   );
-  return [...ofConsul, ...ofPatina];
+  return [...ofConsul, ...ofPatina, ...otherSpellings(patina.filter(isUsed))];
+}
+
+function statusOf({ failure }: Instance): string {
+  return failure?.status ?? "passing";
+}
+
+/** The DNS of both sides also gives out an instance that warns. */
+function isUsed(instance: Instance): boolean {
+  return statusOf(instance) !== "critical";
+}
+
+/** Consul merges names that differ only in case. Patina's callers get the instances of one of them. */
+function otherSpellings(patina: readonly Instance[]): Difference[] {
+  const usual = new Map<string, string>();
+  for (const { service, spelling } of patina) if (spelling > (usual.get(service) ?? "")) usual.set(service, spelling);
+  const why = "Patina keeps names apart that differ in case: register all instances with one spelling";
+  return patina.flatMap((it) => differing(it, "name", [usual.get(it.service) ?? "", it.spelling], why));
 }
 
 function between(theirs: Instance, ours: Instance): Difference[] {
-  const statuses = [theirs.failure?.status ?? "passing", ours.failure?.status ?? "passing"] as const;
+  const statuses = [statusOf(theirs), statusOf(ours)] as const;
+  // A warning in Consul and a stopped machine are what --only-passing asks for.
   if (ours.failure !== undefined)
-    return theirs.failure ? [] : differing(theirs, "passing", statuses, ours.failure.text);
+    return statuses[0] === "warning" ? [] : differing(theirs, "passing", statuses, ours.failure.text);
   if (theirs.failure?.status === "warning")
     return differing(theirs, "passing", statuses, "a check warns, and its registrar lacks --only-passing");
   if (theirs.failure !== undefined) return differing(theirs, "passing", statuses, `in Consul, ${theirs.failure.text}`);

@@ -105,11 +105,11 @@ class Move {
   }
 
   /** Step 4, or its way back. */
-  async switchHost(host: Host, to: "--consul" | "--from-consul"): Promise<void> {
+  async switchHost(host: Host, to: "--consul" | "--from-consul", deploys: Deploys): Promise<void> {
     const consul = must(this.consuls.get(host), "Consul's agent");
     const onHost = async (expected: string): Promise<string> =>
       outputOf(host.run(this.next(expected) as [string], { CHECKPOINT_DISABLE: "1" }));
-    await onHost("nomad node drain -self -enable");
+    await deploys.between(async () => onHost("nomad node drain -self -enable"));
     await outputOf(this.operator(this.next(`patina workers drain ${host.name}`)));
     await this.registrars.get(host)?.stop();
     if (to === "--consul") await onHost("consul leave");
@@ -206,7 +206,7 @@ test(
     await measureDelay(first, fleet.host("fra-1"));
     await expectEqual(compare);
 
-    await move.switchHost(replaced, "--consul");
+    await move.switchHost(replaced, "--consul", deploys);
     const logged = must(nomads.get(replaced), "Nomad").log().length;
     await untilNewOn(replaced);
     await expectEqual(move.next("patina consul compare --consul-nodes"));
@@ -215,7 +215,7 @@ test(
     await deploys.untilNext();
     expect(nomads.get(replaced)?.log().slice(logged)).not.toMatch(/registrations different/);
 
-    await move.switchHost(replaced, "--from-consul");
+    await move.switchHost(replaced, "--from-consul", deploys);
     await untilNewOn(replaced);
     await expectEqual(move.next("patina consul compare"));
     await move.moveReaders("consul");

@@ -114,6 +114,7 @@ export class Deploys {
   readonly #running: Promise<void>;
   #isStopped = false;
   #failure: unknown;
+  #pause: Promise<unknown> | undefined;
 
   constructor(host: Host) {
     this.#host = host;
@@ -127,13 +128,20 @@ export class Deploys {
     expectThat(this.#failure === undefined, `a deploy has failed: ${messageOf(this.#failure)}`);
   }
 
+  /** Runs `action` between two deploys. Nomad may never finish one whose canaries a drain has stopped. */
+  async between(action: () => Promise<unknown>): Promise<void> {
+    const done = this.untilNext().then(action);
+    this.#pause = done.catch(() => undefined); // The caller gets the error.
+    await done;
+  }
+
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#running;
   }
 
   async #run(): Promise<void> {
-    for (; !this.#isStopped; this.finished++) {
+    for (; !this.#isStopped; this.finished++, await this.#pause) {
       const file = fileOn(this.#host, "web.nomad", jobOf(this.finished));
       await outputOf(this.#host.run(["nomad", "job", "run", "-detach", file], NO_UPDATES));
       const isOver = async (): Promise<boolean> => {

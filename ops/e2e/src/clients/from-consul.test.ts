@@ -147,8 +147,8 @@ test("a service whose id no path can name loses its row, and its namesake keeps 
   await expectRows(WEB, DB);
 });
 
-test("a reload of hundreds of services starts no failing one, and removes none", needs("consul"), async () => {
-  const ids = Array.from({ length: 400 }, (_, at) => `many-${at}`);
+test("a reload of many services starts no failing one, and removes none", needs("consul"), async () => {
+  const ids = Array.from({ length: sized(50, 400) }, (_, at) => `many-${at}`);
   for (const ID of ids) await admin("agent/service/register", { ID, Name: "many", Check: { TTL: "1h" } });
   const sql = "SELECT count(*) FROM machines WHERE app = 'many' AND state = 'stopped'";
   await expect.poll(async () => (await worker.client.query(sql)).rows, SOON).toEqual([[ids.length]]);

@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { must } from "@patina/base";
 import { expect, onTestFinished, test } from "vitest";
 import { ConsulApi, fitsPath } from "./consul-api.js";
 
@@ -24,7 +25,7 @@ test("an address may lack its host or be a socket, and its scheme wins over CONS
       return server;
     }),
   );
-  const { port } = tcp?.address() as AddressInfo;
+  const { port } = must(tcp, "a server").address() as AddressInfo;
   for (const env of [
     { CONSUL_HTTP_ADDR: `:${port}` },
     { CONSUL_HTTP_ADDR: `unix://${socket}` },

@@ -3,7 +3,7 @@ import { lossOf } from "./conditions.js";
 import { GLOBAL } from "./facts.js";
 import { type Finding, findingOf, titleOf } from "./finding.js";
 import { type FindingName, kindOf, SEVERITIES } from "./kinds.js";
-import { count, someOf } from "./words.js";
+import { someOf } from "./words.js";
 
 /** So many silent agents may each have their own cause, and their own advice. */
 const SILENT_APART_MAX = 3;
@@ -89,7 +89,7 @@ function joined({ name, cluster, subject, severity, detail }: Finding, same: rea
     name === "silent-agent"
       ? { text: `${title}: ${names}`, detail: names }
       : {
-          text: `${cluster} ${subject} and ${count(agents - 1, "other")}: ${name === "unready-agent" ? "not ready: " : ""}${detail}`,
+          text: `${cluster} ${names}: ${name === "unready-agent" ? "not ready: " : ""}${detail}`,
           detail,
         };
   return { ...findingOf(name, cluster, { agent: cluster, severity, count: agents, ...words }), effects: same };

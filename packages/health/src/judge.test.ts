@@ -76,7 +76,7 @@ test("the same words of many agents are one finding, and so are many silent agen
         names.map((it) => saying(it, "open-api", "a: b")),
       ),
     ),
-  ).toEqual(["iad w0 and 49 others: a: b"]);
+  ).toEqual(["iad w0, w1, w2, w3, w4, and 45 more: a: b"]);
   expect(textsOf(asked("iad", [WELL, ...names.map(silent)]))).toEqual([
     "50 workers in iad do not answer: w0, w1, w2, w3, w4, and 45 more",
   ]);

@@ -80,7 +80,7 @@ describe("a restore", { timeout: 120_000 }, () => {
     await checkpointAt("iad-1");
     await fleet.loseDisks("iad");
     await patina("global", "rebuild"); // The lost region has to stay known.
-    expect((await fleet.patina("status")).stdout).toContain("iad iad-1 does not answer");
+    expect((await fleet.patina("status")).stdout).toContain("iad does not answer: all 2 agents are silent");
     await patina("region", "restore", "iad", "--from", id);
     await fleet.startAgents("iad");
     expect(await Promise.all([revoked, late, newer].map(async (it) => accepts(second, it)))).toEqual([

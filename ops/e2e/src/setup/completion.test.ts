@@ -54,7 +54,7 @@ async function completedAtTerminal(shell: string, setup: string): Promise<string
 test("bash is offered the commands of the help, and no former spelling", async () => {
   const ask = `source "$1"; COMP_LINE="patina c" COMP_POINT=8; _patina patina c; echo "\${COMPREPLY[@]}"`;
   const offered = await outputOf(runCommand("bash", ["-c", ask, "bash", await scriptFor("bash")]));
-  expect(offered).toBe("context config checkpoint callers completion\n");
+  expect(offered).toBe("context consul config checkpoint callers completion\n");
 });
 
 test("bash completes commands, flags, choices and files", needs("zsh"), async () => {

@@ -20,12 +20,9 @@ await runProgram({
   argv: process.argv.slice(2),
   start: async (configPath, onFatal) => {
     const config = loadConfig(configPath, process.env, regionalConfigSchema);
-    const own = readSchema(SCHEMA_FILES);
-    const usual = config.machine_owners ? own : asFirstReleased(own);
-    const schemaSql = config.schema === undefined ? usual : readSchema(config.schema.paths);
     const routers = new Routers(config.global.apis);
     const globalApis = (): string[] => routers.inOrder(config.cluster.name);
-    const tier = { role: "regional", schemaSql, globalApis } as const;
+    const tier = { role: "regional", schemaSql: schemaOf(config), globalApis } as const;
     const { NOTIFY_SOCKET: notifySocket } = process.env;
     const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });
     const finder = new RegionFinder(daemon, routers);
@@ -90,3 +87,12 @@ await runProgram({
     };
   },
 });
+
+function schemaOf(config: {
+  readonly machine_owners: boolean;
+  readonly schema?: { readonly paths: readonly string[] } | undefined;
+}): string {
+  if (config.schema !== undefined) return readSchema(config.schema.paths);
+  const own = readSchema(SCHEMA_FILES);
+  return config.machine_owners ? own : asFirstReleased(own);
+}

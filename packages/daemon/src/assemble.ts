@@ -285,7 +285,9 @@ function openMetrics(parts: {
   readonly watch: ReturnType<typeof watchSecurity> | undefined;
 }): AgentMetrics {
   const { store, driver, role, version, watch } = parts;
+  const startedMs = systemNow().monotonicMs;
   const metrics = new AgentMetrics({
+    upMs: () => systemNow().monotonicMs - startedMs,
     cluster: store.cluster,
     role,
     version,

@@ -3,7 +3,6 @@
  * set of values, never nodes, tables or SQL.
  */
 import type { Agent, AgentEvent, Effect, Input } from "@patina/replication";
-import { monotonicMs } from "@patina/system";
 import { Counter, Gauge, Registry } from "prom-client";
 import { watchDisk, watchRequests } from "./load-metrics.js";
 import { LoopDelay } from "./loop-delay.js";
@@ -13,6 +12,7 @@ export interface MetricsSources {
   readonly cluster: { readonly name: string; readonly generation: number };
   readonly role: "regional" | "global";
   readonly version: string;
+  readonly upMs: () => number;
   readonly agent: Pick<
     Agent,
     | "members"
@@ -60,7 +60,6 @@ export interface CheckpointStanding {
 }
 
 export class AgentMetrics {
-  readonly #startedMs = monotonicMs();
   readonly registry = new Registry();
   readonly onAnswered = watchRequests(this.registry);
   readonly #inputs = new Tally(
@@ -263,7 +262,7 @@ export class AgentMetrics {
     if (event.kind === "changed") this.#rows.add(event.source, event.rows.length);
   }
 
-  #addGauges({ agent, membership, store }: MetricsSources): void {
+  #addGauges({ upMs, agent, membership, store }: MetricsSources): void {
     const registers = [this.registry];
     const states = ["alive", "suspect", "dead", "left"];
     new Gauge({
@@ -319,9 +318,7 @@ export class AgentMetrics {
     );
     read("patina_doubtful_rows", "Rows that two workers claim now.", () => store.owners.doubtfulCount());
     read("patina_origins", "Databases whose changes this agent knows.", () => store.held.size);
-    read("patina_uptime_seconds", "Seconds since this agent's start.", () =>
-      Math.floor((monotonicMs() - this.#startedMs) / 1000),
-    );
+    read("patina_uptime_seconds", "Seconds since this agent's start.", () => Math.floor(upMs() / 1000));
     read("patina_gap_versions", "Versions known to be missing.", () => store.held.missingCount);
   }
 

@@ -69,6 +69,7 @@ describe("metrics", () => {
   let metrics: AgentMetrics;
   beforeEach(() => {
     metrics = new AgentMetrics({
+      upMs: () => 0,
       cluster: { name: "iad", generation: 3 },
       role: "regional",
       version: "1",
@@ -94,7 +95,16 @@ describe("metrics", () => {
     expect(await value('patina_key_epoch{key="sealing"}')).toBeUndefined();
     const cluster = { name: "iad", generation: 3 };
     const security = { status: () => status };
-    metrics = new AgentMetrics({ cluster, role: "regional", version: "1", agent, membership, store, security });
+    metrics = new AgentMetrics({
+      upMs: () => 0,
+      cluster,
+      role: "regional",
+      version: "1",
+      agent,
+      membership,
+      store,
+      security,
+    });
     expect(await value('patina_certificate_expires_timestamp_seconds{of="member"}')).toBe(5);
     expect(await value('patina_certificate_expires_timestamp_seconds{of="authority"}')).toBe(9);
     expect(await value('patina_key_epoch{key="sealing"}')).toBe(2);

@@ -48,7 +48,7 @@ export interface CensusInputs {
   readonly vouching: Vouching;
   readonly rules: EndpointRules;
   readonly isInCharge: () => boolean;
-  /** The workers that are down or have an order. Their apps are counted first. */
+  /** The workers that are down, drained or removed. Their apps are counted first. */
   readonly unwell: () => readonly string[];
   /** Every app that a row names. */
   readonly apps: () => Promise<readonly string[]>;

@@ -26,7 +26,10 @@ export function serveHealth(app: Hono, { daemon, workers, detail, endpointRules 
     vouching: workers.vouching,
     rules: endpointRules,
     isInCharge: () => workers.lifeCycle.isInCharge,
-    unwell: () => [...workers.workers.down.keys(), ...daemon.store.orders.all().keys()],
+    unwell: () => [
+      ...workers.workers.down.keys(),
+      ...[...daemon.store.orders.all().keys()].filter((worker) => workers.vouching.barOf(worker) !== undefined),
+    ],
     apps: async () => appNames(daemon, detail),
   });
   serve(app, API.listHurtApps, async (c) => {

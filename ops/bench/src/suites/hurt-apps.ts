@@ -17,7 +17,12 @@ export const hurtAppsSuite: Suite = async ({ isQuick }) => {
   const apps = isQuick ? 10_000 : 100_000;
   const settings = () => ({ ...NO_CREDENTIALS, "checkpoint.schedule": "off" });
   return Fleet.with({ hosts: { global: 1, iad: 3 }, machines: 0, settings }, async (fleet) => {
-    const [router, staying, dying] = [fleet.host("global-1"), fleet.host("iad-1"), fleet.host("iad-3")];
+    // The worst case: the agent with the lowest id has counted the apps and has published them, so another one has to begin anew.
+    const nodes = await Promise.all(
+      fleet.hosts("iad").map(async (host) => ({ host, id: (await host.client.call(API.listMembers)).self.nodeId })),
+    );
+    const [first, second] = nodes.sort((a, b) => (a.id < b.id ? -1 : 1)).map(({ host }) => host);
+    const [router, dying, staying] = [fleet.host("global-1"), must(first, "a worker"), must(second, "a worker")];
     const hurt = async () => (await router.client.call(API.listAppHealth, { query: { limit: 1 } })).hurt;
     await load(dying, 0, apps / 10);
     await load(staying, apps / 10, apps);

@@ -70,6 +70,7 @@ describe("the guide's examples run as printed", () => {
   test("the README", needs("curl"), async () => {
     const { page, terminal } = open("../../README#The three jobs");
     await terminal.next("npx patina exec");
+    expect(await terminal.next("npx patina status")).toMatch(/iad +3 of 3/);
     await terminal.next("npx patina verify");
     expect(await terminal.next("npx patina query")).toMatch(/demo-1 +demo/);
     expect(await terminal.next("npx patina apps resolve")).toMatch(/iad +demo-1 +started/);

@@ -128,9 +128,19 @@ export class Deploys {
     expectThat(this.#failure === undefined, `a deploy has failed: ${messageOf(this.#failure)}`);
   }
 
-  /** Runs `action` between two deploys. Nomad may never finish one whose canaries a drain has stopped. */
+  /**
+   * Runs `action` between two deploys, once the former version has ended. Nomad may never finish a deploy whose canaries a drain has stopped,
+   * nor the drain of a node whose allocations were all stopping already.
+   */
   async between(action: () => Promise<unknown>): Promise<void> {
-    const done = this.untilNext().then(action);
+    const hasEnded = async (): Promise<boolean> => {
+      const answer = await fetch(`http://${this.#host.ip}:4646/v1/job/web/allocations`);
+      const all = (await answer.json()) as { DesiredStatus: string; ClientStatus: string }[];
+      return !all.some((it) => it.DesiredStatus !== "run" && ["pending", "running"].includes(it.ClientStatus));
+    };
+    const done = this.untilNext()
+      .then(async () => until("the former version has ended", hasEnded, WITHIN_MS))
+      .then(action);
     this.#pause = done.catch(() => undefined); // The caller gets the error.
     await done;
   }

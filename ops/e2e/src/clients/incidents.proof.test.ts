@@ -150,7 +150,7 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
       SHOWN_WITHIN_MS,
     );
     await expectStatus(["down-apps", "degraded-apps", "silent-agent"], "iad-1", 7);
-    expect(await outputOf(fleet.patina("workers", "remove", "iad-2", "--dry-run"))).toContain(
+    expect((await fleet.patina("workers", "remove", "iad-2", "--dry-run")).stderr).toContain(
       "1 app runs nowhere else: vision",
     );
     await page.fill("#search", "AD-2");

@@ -31,7 +31,7 @@ export function featureContext({ daemon, routes, rib, files, reloads, borders, r
     regions,
     endpointRules: config.endpointRules,
     agents: regionRequests(router.links),
-    isIndexLoaded: () => reloads.isLoaded,
+    index: reloads,
     view: router.view,
     isSwitchedOff: (name) => files.switches.features.some((off) => off === name),
     followCatalog: catalogOnDemand(daemon, {

@@ -50,8 +50,8 @@ export interface GlobalContext extends RegionalContext {
   /** The nearest first. */
   readonly regions: () => readonly string[];
   readonly agents: RegionRequests;
-  /** False after a start, until the map has every row of the index. */
-  readonly isIndexLoaded: () => boolean;
+  /** After a start, the map lacks rows of the index for a while. `assertLoaded` then throws `not-ready`. */
+  readonly index: { readonly isLoaded: boolean; assertLoaded(): void };
 }
 
 export interface RegionRequests {

@@ -2,7 +2,7 @@
 export { APP_STATES, type AppPlace, type AppState, appStateOf, AppTally, tallyOf } from "./app-states.js";
 export { isOfBackup } from "./causes.js";
 export { pendingText } from "./conditions.js";
-export type { AgentFacts, ClusterFacts, FleetFacts, HurtApps } from "./facts.js";
+export { type AgentFacts, type ClusterFacts, type FleetFacts, GLOBAL, type HurtApps } from "./facts.js";
 export { APPS, type Finding, nextStepOf, remedyIn, shellWord, withEffects, workerOf } from "./finding.js";
 export { causeText, judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";

@@ -22,8 +22,8 @@ const sections = {
 
 export const globalPage: Feature<GlobalContext, typeof sections> = {
   sections,
-  start({ daemon, routes, rib, regions, agents, isIndexLoaded }, config) {
-    const parts = { rib, regions, agents, isIndexLoaded, own: overviewOf(daemon) };
+  start({ daemon, routes, rib, regions, agents, index }, config) {
+    const parts = { rib, regions, agents, index, own: overviewOf(daemon) };
     // `patina status` reads the fleet's health here too, so only the page's files and the store's listings need `ui.enabled`.
     const data = lazy(async () => new (await import("./page-data.js")).PageData(parts));
     const page = lazy(async () => {

@@ -7,7 +7,7 @@ import { API, type GivenAnswer, HURT_APPS_MAX } from "@patina/contract";
 import { type AppPlace, type AppState, appStateOf, AppTally, type HurtApps } from "@patina/health";
 import type { Rib } from "@patina/placement";
 import { LRUCache } from "lru-cache";
-import type { RegionRequests } from "../context.js";
+import type { GlobalContext, RegionRequests } from "../context.js";
 import type { RegionHurtApps } from "./documents.js";
 import { Latest } from "./latest.js";
 
@@ -30,7 +30,7 @@ export interface FleetAppsParts {
   readonly agents: RegionRequests;
   /** Whether the region does not answer. */
   readonly isSilent: (region: string) => Promise<boolean>;
-  readonly isIndexLoaded: () => boolean;
+  readonly index: GlobalContext["index"];
 }
 
 interface Counted {
@@ -69,7 +69,9 @@ export class FleetApps {
     return (await this.#recent(patienceMs)).hurt;
   }
 
+  /** Throws `not-ready` as `GET /v1/apps` does, since a script would take a part of the list for all of it. */
   async page(question: AppsQuestion): Promise<Page> {
+    this.#parts.index.assertLoaded();
     const counted = await this.#recent(RECENT_MS);
     const { limit, app: only } = question;
     const names = only === undefined ? await this.#namesFor(question, counted) : [only];
@@ -137,7 +139,7 @@ export class FleetApps {
   async #count(): Promise<Counted> {
     const lists = await this.#lists();
     const uncounted = [...lists].flatMap(([region, list]) =>
-      list?.isWhole === true && this.#parts.isIndexLoaded() ? [] : region,
+      list?.isWhole === true && this.#parts.index.isLoaded ? [] : region,
     );
     const causes = new Map<string, Map<string, string>>();
     const names = new Set<string>();
@@ -186,7 +188,7 @@ export class FleetApps {
     if (silent.length === 0) return new Map(lists);
     const key = silent.sort().join();
     const walk = this.#walks.get(key) ?? this.#servedIn(silent);
-    if (this.#parts.isIndexLoaded()) this.#walks.set(key, walk, { noUpdateTTL: true });
+    if (this.#parts.index.isLoaded) this.#walks.set(key, walk, { noUpdateTTL: true });
     return new Map([...lists, ...(await walk)]);
   }
 

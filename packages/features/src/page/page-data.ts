@@ -20,7 +20,7 @@ import { heartbeatOf } from "./heartbeats.js";
 import { Latest } from "./latest.js";
 import type { Overview } from "./overview.js";
 
-export interface PageParts extends Pick<GlobalContext, "rib" | "regions" | "agents" | "isIndexLoaded"> {
+export interface PageParts extends Pick<GlobalContext, "rib" | "regions" | "agents" | "index"> {
   readonly own: Overview;
 }
 

@@ -1,11 +1,10 @@
 /** Shows the judge's findings: the effect as the headline, then the causes, each with the next command. */
-import { APPS, type Finding, nextStepOf, SEVERITIES, workerOf } from "@patina/health";
+import { APPS, type Finding, GLOBAL, nextStepOf, SEVERITIES, workerOf } from "@patina/health";
 import type { ComponentChildren, JSX } from "preact";
 import { FLEET, regionPath, workerPath } from "./navigation.js";
 import { Badge, Headline, Panel, Table } from "./parts.js";
 import { TONES } from "./tones.js";
 
-const GLOBAL = "global";
 const SHOWN_FIRST = 4;
 
 /** Needs at least one finding. `here` is the view's own address, to which no finding links. */

@@ -1,4 +1,8 @@
-/** The HTTP API: routes, error responses, server and client. */
+/**
+ * The HTTP API of an agent. This package owns the server, the access guard, the routes that both tiers share, the form of errors,
+ * and the client that commands and agents use. Routes reach the agent only through ports, so they must not open the store or
+ * decide anything about replication.
+ */
 export { ACCESS_MODES, type ApiRequest, type Asked, Guard, rightMissing } from "./access/guard.js";
 export { hashOf, idInToken, newTokenText, type Used } from "./access/identify.js";
 export type { Held, Lease } from "./access/lease.js";

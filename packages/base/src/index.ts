@@ -1,4 +1,7 @@
-/** Foundations of all other packages: identities, clocks, ordering, bytes and randomness. No I/O of any kind. */
+/**
+ * What all other packages share: ids, hybrid clocks, ranges of versions, error codes, byte formats and a seeded source of
+ * randomness. It must not do I/O, read a clock or import another package, since the simulator and the web page use it, too.
+ */
 export { APP_PATTERN, matchesApp } from "./app-patterns.js";
 export { AppError, asAppError, messageOf } from "./app-error.js";
 export { type ErrorCode, ERRORS, EXIT } from "./error-codes.js";

@@ -1,4 +1,8 @@
-/** What a region publishes about its apps: only changes of presence or class, with slow and limited removals. */
+/**
+ * Decides what a region publishes to the global tier: only changes of an app's presence or class, with slow and limited removals.
+ * It also decides which agent publishes, to which router, and when the index is audited. It must not read the store or send
+ * anything; `regional/src/border/` does both.
+ */
 export { defaultSummaryConfig } from "./config.js";
 export { type PlacementClass } from "./summary.js";
 export { Border } from "./border/border.js";

@@ -1,5 +1,6 @@
 /**
- * Checkpoints of a cluster in an object store: full images (bases), the deltas after them, and generations.
+ * Checkpoints of a cluster in an object store: full images (bases), the deltas after them, and generations. This package owns
+ * their format, their keys and the rules for keeping them. It must not know a running agent; `recovery` connects the two.
  *
  *   object-store.ts   the interface of a store. file/, s3/ and memory/ implement it, sealing/ signs or encrypts, doctor/ examines
  *   store-failure.ts  what an error of a store says: outage, refusal, absence or damage

@@ -4,6 +4,9 @@
  *   const patina = connect(["https://worker-1:8080", "https://worker-2:8080"], { token, ca });
  *   const hello = await followApp(patina, "hello");
  *   const machine = hello.pick(); // For each request.
+ *
+ * The client owns failover between agents, and the choice of a machine for each request. It is published, so it must not import
+ * another package, or remove anything that a release has exported.
  */
 export { followApp, type FollowedApp } from "./followed-app.js";
 export {

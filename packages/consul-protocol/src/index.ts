@@ -1,4 +1,7 @@
-/** The parts of Consul's HTTP API that an agent's listener and the registrar share: errors, shapes, and definitions of services. */
+/**
+ * The parts of Consul's HTTP API that an agent's listener and the registrar share: errors, shapes, and definitions of services and
+ * checks. It only parses and describes, and must not serve a request or run a check.
+ */
 export { consulApp, ConsulError, empty, json, jsonText, route, USUAL_HEADERS } from "./http.js";
 export { addIdentityRoutes, type Self } from "./identity-routes.js";
 export { relayed, type RelayedAnswer } from "./relay.js";

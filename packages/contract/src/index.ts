@@ -1,4 +1,8 @@
-/** The contract of the HTTP API. Each route is declared once, with its right, its schemas, and whether it may be repeated. */
+/**
+ * The contract of the HTTP API. Each route is declared once, with its right, its schemas, and whether it may be repeated. The
+ * server, the client and the manual all follow from that. It must not contain a handler, and must not drop a route or a field that
+ * a release has had.
+ */
 export { API, type Api, ROUTES_BY_TOPIC } from "./all-routes.js";
 export { openApiDocument } from "./openapi.js";
 export { type Level, LEVELS, type RouteRight } from "./rights.js";

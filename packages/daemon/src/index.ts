@@ -1,4 +1,8 @@
-/** One agent on one host, for both tiers: configuration in, everything wired, a clean stop out. */
+/**
+ * One agent on one host, for both tiers. This package owns the process: its configuration, sockets, threads and timers, and the
+ * order in which its parts start and stop. It feeds the pure classes of `replication` and `membership`, and performs their
+ * effects. It must not make their decisions, or know what only one tier does.
+ */
 export { AgentDriver } from "./agent-driver.js";
 export { loadConfig, localConfigOf } from "./config/config-file.js";
 export {

@@ -1,4 +1,7 @@
-/** The directory in which an agent keeps its identity and its database. Agents and restores share its lock. */
+/**
+ * The directory in which an agent keeps its identity, its list of peers and its database. This package owns the names of those
+ * files, and the lock that agents and restores share. It must not read or write rows.
+ */
 export { DataDir } from "./data-dir.js";
 export { looksWritable, whyUnwritable } from "./disk-probe.js";
 export { StandIn } from "./stand-in.js";

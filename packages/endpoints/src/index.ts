@@ -1,4 +1,8 @@
-/** Where an app can be reached: endpoints, the health of their workers, and which region counts for a machine that moves. */
+/**
+ * Decides which machines get traffic, and how much: the state of each host, registrars' leases, moves between regions, weights and
+ * shares. Every interface gets its verdicts from here, so that all agree. It must not read a clock or the store; callers pass the
+ * facts and the time.
+ */
 export { AbsenceCount, absenceOf, areAutoRemoved, areGivenUp, type MissedHost } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
 export { type AppHealth, CAUSE_TEXTS, healthOf, HEALTHS, isAllFailing, NO_MACHINES } from "./app-health.js";

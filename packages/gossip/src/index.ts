@@ -1,4 +1,8 @@
-/** Replication decisions: what to push, what to request, what to hold back. Pure: no sockets, no clock, no store. */
+/**
+ * The frames of replication, and the decisions about them: what to push to whom, what to request, and what to hold back.
+ * `PROTOCOL.md` describes the bytes. It must not touch a socket, a clock or the store, and must not change the encoding of a
+ * released frame.
+ */
 export { AntiEntropy } from "./anti-entropy.js";
 export { Broadcast, type BroadcastStep, packChanges } from "./broadcast.js";
 export { RateLimit } from "./rate-limit.js";

@@ -1,4 +1,8 @@
-/** Judges the health of a fleet from what an observer has seen of it. It asks nobody, and prints nothing. */
+/**
+ * Judges the health of a fleet from what an observer has seen of it: the findings, their severities and remedies, and the apps
+ * that are hurt. The command, the web page and the metrics all take their verdict from here. It must not ask an agent or print
+ * anything.
+ */
 export { APP_STATES, type AppPlace, type AppState, appStateOf, AppTally, tallyOf } from "./app-states.js";
 export { isOfBackup } from "./causes.js";
 export { pendingText } from "./conditions.js";

@@ -1,4 +1,8 @@
-/** Reads rows from CSV, JSON, the output of other tools and Corrosion's databases, and loads them into a table. */
+/**
+ * Reads rows from CSV, JSON, the output of other tools and Corrosion's databases, and loads them into a table. It owns the
+ * detection of formats, and the messages about bad lines. It must not write to a database itself; rows go through an agent's API
+ * and its guards.
+ */
 export { namedTwice, plainName } from "./column-names.js";
 export { copyCorrosion } from "./corrosion-database.js";
 export { csvNumber } from "./csv-number.js";

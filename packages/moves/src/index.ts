@@ -1,4 +1,7 @@
-/** Decides the steps that move a machine between regions, and how an interrupted move is settled. No I/O of any kind. */
+/**
+ * Decides the steps that move a machine between regions, and how an interrupted move is settled. It must not do I/O, and no step
+ * may delete a machine's only row. `operator` and `regional/` perform the steps.
+ */
 export {
   isAsRead,
   isExpired,

@@ -1,4 +1,7 @@
-/** A running fleet as its operator reaches it: its agents, the caller's credentials, comparisons of copies, and moves. */
+/**
+ * A running fleet as its operator reaches it: its agents, the caller's credentials, comparisons of copies, and moves. It works
+ * through the agents' API, and must not need the files of a host.
+ */
 export { authoritiesOfCaller, callerName, certificateFor, learnApi, useCaller } from "./caller.js";
 export {
   type AgentDigest,

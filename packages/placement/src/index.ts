@@ -1,4 +1,8 @@
-/** Finds where an app runs: the map of regions, the plan whom to ask, and the merged answer. */
+/**
+ * Finds where an app runs. This package owns a router's map of apps, which rows the index accepts, the plan of regions to ask, the
+ * merged answer, and the list that one caller gets. It must not ask a region itself or read a clock; `view` passes the answers and
+ * the time.
+ */
 export { defaultRouterConfig, type RouterConfig } from "./config.js";
 export { defaultAdmissionConfig, Admission, type Publication, type Refusal } from "./admission/admission.js";
 export {

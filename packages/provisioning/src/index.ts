@@ -1,5 +1,6 @@
 /**
- * Sets up the hosts of a fleet.
+ * Sets up the hosts of a fleet: it owns the fleet's directory, its authorities, and the files that each host gets. It runs in
+ * commands, and must not be imported by an agent.
  *
  *   tls/      authorities, and certificates for members and people
  *   hosts/    the fleet's directory, the file for each host, enrolment, and installation

@@ -1,5 +1,6 @@
 /**
- * Runs users' SELECTs away from the thread that gossips.
+ * Runs users' SELECTs and live queries, and owns their deadlines and memory limits. It must not run them on the agent's main
+ * thread, where one slow query would stop all answers and replication.
  *
  *   readers/   child processes for single queries, with deadlines and memory limits
  *   engine/    live queries: changed keys come in, row changes for clients go out. It has no clock, thread or process

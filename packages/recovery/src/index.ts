@@ -1,5 +1,6 @@
 /**
- * Checkpoints of a running agent, and restores. The formats and the object stores are in packages/checkpoint.
+ * Checkpoints of a running agent, and restores: when each happens, and how it is proved. It must not define a format or speak to
+ * an object store by itself; both are in packages/checkpoint.
  *
  *   service.ts     the checkpoint work of one agent
  *   taking/        bases and deltas

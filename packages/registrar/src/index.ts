@@ -1,5 +1,7 @@
 /**
- * Keeps a worker's rows equal to its containers and services, runs their health checks, and vouches for the rows at the worker's agent.
+ * Keeps a worker's rows equal to its containers and services, runs their health checks, and renews the lease for those rows at the
+ * worker's agent. It is a client of the agent's API, and must not open the database. It must not delete rows because their source
+ * cannot be read.
  *
  *   containers/   Docker and Podman
  *   files/        a directory of service files

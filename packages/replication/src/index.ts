@@ -1,4 +1,8 @@
-/** One member of one cluster, as a pure step function. `daemon` drives it in production, `sim` in simulations. */
+/**
+ * One member of one cluster, as a pure step function: its streams to other members, its replica of the data, and how current that
+ * is. `daemon` drives it in production, and `sim` in simulations. It must not have a clock, randomness or I/O of its own, and
+ * reaches the store only through `StorePort`.
+ */
 export { Agent } from "./agent.js";
 export { type AgentConfig, defaultAgentConfig, testAgentConfig } from "./config.js";
 export type { StorePort } from "./ports.js";

@@ -1,4 +1,7 @@
-/** Authenticates members: encrypted datagrams, certificates for streams, signed requests, and the files with their keys. */
+/**
+ * Proves who a member or a caller is: encrypted datagrams, certificates for streams, signed requests, and the files with their
+ * keys. It must not decide what a caller may do; `api` and `contract` own the rights.
+ */
 export {
   type Authority,
   certifyKey,

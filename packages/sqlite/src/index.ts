@@ -1,6 +1,7 @@
 /**
- * Loads better-sqlite3 in a version that runs here. Version 13 brings prebuilt modules, but crashes on Node before 22.14.
- * Version 12 serves wherever the build has compiled it into `native/`. No other file may import either of them.
+ * Loads better-sqlite3 in a version that runs here. Version 13 brings prebuilt modules, but crashes on Node before 22.14. Version
+ * 12 serves wherever the build has compiled it into `native/`. No other file may import either of them. This package must not open
+ * a database or choose its settings.
  */
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";

@@ -1,5 +1,6 @@
 /**
- * Replicated tables on better-sqlite3: one SQLite file that all members keep equal.
+ * Replicated tables on better-sqlite3: one SQLite file that all members keep equal. This package owns the file's format, and the
+ * rule that merges two states of a row. It must not talk to peers or decide when to replicate, and callers pass it the time.
  *
  *   sqlite-store.ts   the store as agents and drivers use it; engine.ts connects the parts for one schema
  *   tables/           the schema: parsing, versions, changes, hidden tables, the engine's own tables

@@ -1,4 +1,8 @@
-/** Time, randomness, addresses, text files and durable writes: the only package that reads a clock or draws real randomness. */
+/**
+ * What an agent needs of its host: time, randomness, addresses, threads, text files and durable writes, and the way in which long
+ * work shares the main thread. No other part of an agent reads a clock or draws real randomness. It must not know about clusters, rows or
+ * apps.
+ */
 export { addressIn, isLoopback, listenError, parseAddress, unmapped } from "./address.js";
 export { bootId } from "./boot-id.js";
 export { hostNow, machineNs, monotonicMs, systemNow, useClock } from "./clock.js";

@@ -1,4 +1,7 @@
-/** Connects a view to the world, in both tiers: its links over WebSockets, and the routes that format it. */
+/**
+ * Connects a view to the world, in both tiers: its links over WebSockets, and the routes that format it. It parses questions and
+ * encodes answers, and must not decide which machines a caller gets.
+ */
 export { addEndpointsRoute } from "./endpoints-route.js";
 export { requestAny } from "./links/any-agent.js";
 export { connectToRegions, connectToRouters } from "./links/connect.js";

@@ -1,4 +1,7 @@
-/** Follows apps in memory: the links to regions and routers, and the one view that every interface formats. No I/O of any kind. */
+/**
+ * Follows apps in memory: the links to regions and routers, the feeds that serve them, and the one view that every interface
+ * formats. It owns the age of each answer. It must not do I/O; `view-io` gives it sockets and a clock.
+ */
 export { Backlog } from "./backlog.js";
 export { Catalog, defaultCatalogLimits } from "./catalog/catalog.js";
 export type { Cancel, Clock } from "./clock.js";

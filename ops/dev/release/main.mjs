@@ -4,10 +4,11 @@
  */
 import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { NODES, prepareNode } from "./nodes.mjs";
-import { layOutDebian, packDebian, packNpm } from "./packages.mjs";
+import { delimiter, join } from "node:path";
+import { fetchNode, NODES, prepareNode } from "./nodes.mjs";
+import { layOutDebian, packDebian, packNpm, writeChecksums } from "./packages.mjs";
 import { out, root, run, say } from "./run.mjs";
+import { tryArm64 } from "./try-arm64.mjs";
 import { tryImage } from "./try-image.mjs";
 import { tryLikeMacos } from "./try-macos.mjs";
 import { emptyProject, tryGlobal, tryInstalled, withoutPrivileges } from "./try-npm.mjs";
@@ -19,6 +20,8 @@ const DEBIAN_NODE = "24";
 /** @typedef {[name: string, run: (dir: string) => unknown]} Step */
 const STEPS = new Map([
   ...NODES.map((release) => /** @type {Step} */ ([release, () => tour(release)])),
+  ["tests", quickTests],
+  ["arm64", (dir) => tryArm64(fetchNode(DEBIAN_NODE, "linux-arm64"), dir)],
   ["npm", tryArchive],
   ["npm-global", (dir) => tryGlobal(packNpm(), dir)],
   ["git", (dir) => tryInstalled(`git+file://${root}`, emptyProject(dir))],
@@ -37,6 +40,15 @@ async function tour(release) {
   const node = join(await prepareNode(release), "bin/node");
   run(node, ["ops/cli/bin/patina.js", "tour"]);
   say(`ok   the tour on Node ${run(node, ["--version"])}`);
+}
+
+/** `npm test` runs on this computer's Node. The packages bring another one, with another SQLite. */
+async function quickTests() {
+  const bin = join(await prepareNode(DEBIAN_NODE), "bin");
+  const env = { PATH: bin + delimiter + process.env["PATH"], PATINA_SUITE: "quick", NO_COLOR: "1" };
+  const vitest = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts"];
+  const printed = run(join(bin, "node"), vitest, { env });
+  say(`ok   the quick tests on Node ${run(join(bin, "node"), ["--version"])}: ${printed.split("\n").at(-1)}`);
 }
 
 async function tryArchive(dir) {
@@ -86,5 +98,6 @@ for (const name of names) {
     await Promise.resolve(STEPS.get(name)(dir));
   } finally {
     rmSync(dir, { recursive: true, force: true });
+    writeChecksums(out); // Most steps pack anew, also those that fail.
   }
 }

@@ -10,9 +10,17 @@ const KIND = `${process.platform}-${process.arch}`;
 
 /** Returns the directory of this release, after compiling SQLite for it if that is necessary. */
 export async function prepareNode(release) {
-  const node = join(out, `node-${release}`);
+  const node = fetchNode(release, KIND, `node-${release}`);
+  const binary = join(node, "bin/node");
+  if (needsCompiledSqlite(binary)) await compileSqlite(binary, node);
+  return node;
+}
+
+/** Returns the directory. `kind` is a platform with its processor, such as `linux-arm64`. */
+export function fetchNode(release, kind, name = `node-${release}-${kind}`) {
+  const node = join(out, name);
   if (!existsSync(node)) {
-    const archive = run("npm", ["pack", "--silent", `node-${KIND}@${release}`], { cwd: out })
+    const archive = run("npm", ["pack", "--silent", `node-${kind}@${release}`], { cwd: out })
       .split("\n")
       .at(-1);
     mkdirSync(`${node}.new`, { recursive: true });
@@ -20,7 +28,5 @@ export async function prepareNode(release) {
     rmSync(join(out, archive));
     renameSync(`${node}.new`, node);
   }
-  const binary = join(node, "bin/node");
-  if (needsCompiledSqlite(binary)) await compileSqlite(binary, node);
   return node;
 }

@@ -1,4 +1,5 @@
 /** Builds the npm package, and from it the Debian package, which brings its own Node because Debian 12 has only Node 18. */
+import { createHash } from "node:crypto";
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { out, root, run } from "./run.mjs";
@@ -11,6 +12,20 @@ export function packNpm() {
   const archive = join(out, run("npm", ["pack", "--silent", "--pack-destination", out]));
   cpSync(join(root, "ops/bundle/sbom.cdx.json"), join(out, `patina-${version}.cdx.json`));
   return archive;
+}
+
+/** Lists this version's packages in `dir`, in the format of `sha256sum`. Without any it writes no list. */
+export function writeChecksums(dir) {
+  const isPackage = (name) => [`patina-${version}.`, `patina_${version}-`].some((start) => name.startsWith(start));
+  const sumOf = (name) =>
+    createHash("sha256")
+      .update(readFileSync(join(dir, name)))
+      .digest("hex");
+  const lines = readdirSync(dir)
+    .filter(isPackage)
+    .sort()
+    .map((name) => `${sumOf(name)}  ${name}\n`);
+  if (lines.length > 0) writeFileSync(join(dir, "SHA256SUMS"), lines.join(""));
 }
 
 /** Returns the directory with the files of the Debian package. `node` is the directory of a release of Node. */

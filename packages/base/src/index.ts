@@ -66,6 +66,7 @@ export type {
   ApplyOutcome,
   ChangedRow,
   EmptyVersions,
+  Lookups,
   RowCondition,
   RowWrite,
   Statement,

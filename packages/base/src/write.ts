@@ -100,3 +100,8 @@ export interface ApplyOutcome {
   /** Conflicts over the ownership of rows. */
   readonly conflicts: readonly OwnershipConflict[];
 }
+
+/** How many more rows a store may look up for one answer. The store counts it down, so that several origins can share it. */
+export interface Lookups {
+  left: number;
+}

@@ -30,6 +30,8 @@ export interface GossipConfig {
   readonly wantTimeoutMs: number;
   /** Size limit of the answer to one request. Reading it back from rows is a single step of the thread. */
   readonly repairBytesMax: number;
+  /** Rows that are looked up for that answer, also overwritten ones. The last version is always read whole. */
+  readonly repairLookupsMax: number;
   /** Size limit of a `changes` frame. */
   readonly frameBytesMax: number;
   /** Capacity of the reorder buffers. Changes beyond it are dropped and fetched again later. */
@@ -99,6 +101,7 @@ export const defaultGossipConfig: GossipConfig = {
   wantVersionsMax: 20_000,
   wantTimeoutMs: 2000,
   repairBytesMax: 256 << 10,
+  repairLookupsMax: 400,
   frameBytesMax: 256 << 10,
   parkedBytesMax: 64 << 20,
   parkedVersionsMax: 10_000,
@@ -135,6 +138,7 @@ export const testGossipConfig: GossipConfig = {
   recentPeriodMs: 1000,
   wantVersionsMax: 7,
   repairBytesMax: 2 << 10,
+  repairLookupsMax: 12,
   frameBytesMax: 512,
   parkedBytesMax: 4 << 10,
   parkedVersionsMax: 8,

@@ -10,6 +10,7 @@ import type {
   HeldVersions,
   Hlc,
   Holdings,
+  Lookups,
   NodeId,
   OriginId,
   Ranges,
@@ -144,11 +145,12 @@ export interface StorePort {
   holdings(): Holdings;
   /** The latest timestamp issued or observed. */
   highWater(): Hlc;
-  /** The content of the `wanted` versions that are held, oldest first, about `bytesMax` of it. */
+  /** The content of the `wanted` versions that are held, oldest first, about `bytesMax` of it, or less if `lookups` run out. */
   extract(
     origin: OriginId,
     wanted: Ranges,
     bytesMax: number,
+    lookups?: Lookups,
   ): { readonly changes: readonly Change[]; readonly empty: Ranges };
   /**
    * One piece of all rows, grouped by the version that wrote them, starting at a cursor. Merging all pieces gives the

@@ -20,6 +20,7 @@ import {
   HlcClock,
   holds,
   type Holdings,
+  type Lookups,
   type OriginId,
   originId,
   originNode,
@@ -282,13 +283,15 @@ export class SqliteStore {
   }
 
   /**
-   * The held versions among `wanted`, oldest first, about `bytesMax` of them. Throws `store-failed` if they cannot be
+   * The held versions among `wanted`, oldest first, about `bytesMax` of them, or fewer if `lookups` run out. Throws `store-failed` if they cannot be
    * read.
    */
-  extract(origin: OriginId, wanted: Ranges, bytesMax: number): Extract {
+  extract(origin: OriginId, wanted: Ranges, bytesMax: number, lookups?: Lookups): Extract {
     const recent = (version: number): Change | undefined => this.#recent.get(origin, version);
     const { extractor, transactions } = this.#engine;
-    return this.#guard.read(() => transactions.read(() => extractor.extract(origin, wanted, bytesMax, recent)));
+    return this.#guard.read(() =>
+      transactions.read(() => extractor.extract(origin, wanted, bytesMax, recent, lookups)),
+    );
   }
 
   /**

@@ -205,8 +205,8 @@ export class Witness implements StorePort {
     return this.#store.highWater();
   }
 
-  extract(origin: OriginId, wanted: Ranges, bytesMax: number): ReturnType<StorePort["extract"]> {
-    return this.#store.extract(origin, wanted, bytesMax);
+  extract(...request: Parameters<StorePort["extract"]>): ReturnType<StorePort["extract"]> {
+    return this.#store.extract(...request);
   }
 
   comparableDigest(): string | undefined {

@@ -42,6 +42,17 @@ test.each([
   expect(answer(changes, empty)[0]).toBe("repairing");
 });
 
+test("the origins of one request share its lookups, also for versions that yield no bytes", () => {
+  const store = new ModelStore(1);
+  const wants = [3, 4, 5].map((n) => ({ origin: originOf(n), versions: Ranges.of(1, 2) }));
+  store.apply([], wants, new Map());
+  const member = new Replica(store, { ...config, gossip: { ...config.gossip, repairLookupsMax: 3 } }, new Rng(1));
+  expect(frames(member.onFrame(PEER, { kind: "want", wants }, NOW)).slice(1)).toEqual([
+    { kind: "empty", empties: [wants[0], { origin: originOf(4), versions: Ranges.of(1, 1) }] },
+    { kind: "repaired", isComplete: false },
+  ]);
+});
+
 /** Every other version, so that each is a span of its own. */
 const scattered = (spans: number): Ranges =>
   Ranges.from(Array.from({ length: spans }, (_, i) => [2 * i + 1, 2 * i + 1] as const));

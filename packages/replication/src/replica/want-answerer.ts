@@ -106,22 +106,23 @@ export class WantAnswerer {
   }
 
   #framesFor(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
-    const { repairBytesMax, frameBytesMax, wantVersionsMax, spansMax } = this.#config.gossip;
+    const { repairBytesMax, repairLookupsMax, frameBytesMax, wantVersionsMax, spansMax } = this.#config.gossip;
     const effects: ReplicaEffect[] = [];
     const empties: EmptyVersions[] = [];
     let budget = repairBytesMax;
-    let versionsLeft = wantVersionsMax; // Empty versions need no bytes, but finding them takes time.
+    let versionsLeft = wantVersionsMax;
+    const lookups = { left: repairLookupsMax };
     let isComplete = true;
     let isExact = true;
     for (const { origin, versions: wanted } of wants) {
       const versions = wanted.take(versionsLeft);
       if (versions.size < wanted.size) isComplete = false;
-      if (budget <= 0 || versionsLeft <= 0) {
+      if (budget <= 0 || versionsLeft <= 0 || lookups.left <= 0) {
         isComplete = false;
         break;
       }
       versionsLeft -= versions.size;
-      const { changes, empty } = this.#store.extract(origin, versions, budget);
+      const { changes, empty } = this.#store.extract(origin, versions, budget, lookups);
       for (const part of partsOf(empty, spansMax)) empties.push({ origin, versions: part });
       isExact &&= empty.isEmpty && changes.every(({ chain }) => chain !== undefined);
       if (changes.length + empty.size < versions.size) isComplete = false;

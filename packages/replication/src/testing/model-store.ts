@@ -242,13 +242,18 @@ export class ModelStore implements StorePort {
   }
 
   /** Reads versions back from rows: only rows that no later version has overwritten. */
-  extract(origin: OriginId, wanted: Ranges, bytesMax: number): { changes: Change[]; empty: Ranges } {
+  extract(
+    origin: OriginId,
+    wanted: Ranges,
+    bytesMax: number,
+    lookups = { left: Infinity },
+  ): { changes: Change[]; empty: Ranges } {
     const held = wanted.intersect(heldVersions(this.known(origin).holding));
     const changes: Change[] = [];
     const empty: Range[] = [];
     let bytes = 0;
     for (const [low, high] of held.spans) {
-      for (let version = low; version <= high && bytes < bytesMax; version++) {
+      for (let version = low; version <= high && bytes < bytesMax && lookups.left > 0; version++, lookups.left--) {
         const change = this.#readBack(origin, version);
         if (change === undefined) empty.push([version, version]);
         else changes.push(change);

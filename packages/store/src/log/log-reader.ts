@@ -16,10 +16,10 @@ export interface LoggedKey {
   readonly key: Uint8Array;
 }
 
-/** A row that still has the state that `version` wrote. */
-export interface LoggedRow {
+export interface LoggedVersion {
   readonly version: number;
-  readonly row: RowChange;
+  /** Of the rows that it wrote, whether or not they were overwritten since. */
+  readonly keys: LoggedKey[];
 }
 
 export class LogReader {
@@ -41,14 +41,15 @@ export class LogReader {
       .raw();
   }
 
-  /** The rows of versions `low` to `high` that no later version has overwritten, in the order of versions. */
-  *read(origin: number, low: number, high: number): Generator<LoggedRow, void, void> {
-    for (const [version, keys] of this.#read.all(origin, low, high) as [number, Buffer][]) {
-      for (const key of decodeKeys(keys)) {
-        const row = this.readIfCurrent(origin, version, key);
-        if (row !== undefined) yield { version, row };
-      }
+  /** Versions `low` to `high` in order, each read only when it is taken. Nothing may write until the caller has stopped. */
+  *versions(origin: number, low: number, high: number): Generator<LoggedVersion, void, void> {
+    let logged: LoggedVersion | undefined;
+    for (const [version, keys] of this.#read.iterate(origin, low, high) as Iterable<[number, Buffer]>) {
+      if (logged !== undefined && logged.version !== version) yield logged;
+      if (logged?.version !== version) logged = { version, keys: [] };
+      logged.keys.push(...decodeKeys(keys));
     }
+    if (logged !== undefined) yield logged;
   }
 
   /** The row, if it still has the state that this version wrote. */

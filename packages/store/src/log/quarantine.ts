@@ -37,7 +37,7 @@ export class Quarantine implements Mirror {
   #size: { readonly count: number; readonly bytes: number } | undefined;
   readonly #put: PreparedStatement;
   readonly #drop: PreparedStatement;
-  readonly #window: PreparedStatement;
+  readonly #read: PreparedStatement;
   readonly #list: PreparedStatement;
   readonly #next: PreparedStatement;
   readonly #measure: PreparedStatement;
@@ -51,9 +51,7 @@ export class Quarantine implements Mirror {
     const after = "FROM _patina_quarantine WHERE (origin, version) > (?, ?) ORDER BY origin, version LIMIT ?";
     this.#put = db.prepare("INSERT INTO _patina_quarantine VALUES (?, ?, ?, ?, ?)");
     this.#drop = db.prepare("DELETE FROM _patina_quarantine WHERE origin = ? AND version = ?");
-    this.#window = raw(
-      "SELECT version, hlc, body FROM _patina_quarantine WHERE origin = ? AND version BETWEEN ? AND ?",
-    );
+    this.#read = raw("SELECT hlc, body FROM _patina_quarantine WHERE origin = ? AND version = ?");
     this.#list = raw(
       `SELECT origin, version, hlc, reason, length(body), coalesce(substr(body, 1, ${LOOK_BYTES}), x'') ${after}`,
     );
@@ -125,11 +123,10 @@ export class Quarantine implements Mirror {
     return Ranges.from((this.#versions.all(index) as number[]).map((version): Range => [version, version]));
   }
 
-  /** Quarantined versions `low` to `high` of an origin with their bytes, to send to a peer. */
-  read(origin: OriginId, index: number, low: number, high: number): Change[] {
-    return (this.#window.all(index, low, high) as [bigint, bigint, Buffer][]).map(([version, hlc, body]) => {
-      return { origin, version: Number(version), hlc, body };
-    });
+  /** A quarantined version with its bytes, to send to a peer. */
+  read(origin: OriginId, index: number, version: number): Change | undefined {
+    const row = this.#read.get(index, version) as [hlc: bigint, body: Buffer] | undefined;
+    return row && { origin, version, hlc: row[0], body: row[1] };
   }
 
   /** A page of quarantined changes without their bytes, by origin and version. */

@@ -1,9 +1,11 @@
 /**
- * Serves `GET /v1/apps/:app/placement`. A request with `max_age` that the view can answer leaves its text behind. Later requests for that URL
- * get it in front of the framework, with new ages, until the app changes.
+ * Serves `GET /v1/apps/:app/placement`. A complete answer leaves its text behind, and later requests for that URL are answered in front of
+ * the framework. With `max_age` they get the text with new ages, until the app changes. Without it the regions are asked each time, and the
+ * text is made anew only if their answers differ.
  */
-import { type DirectRoute, serve } from "@patina/api";
+import { type DirectAnswer, type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
+import type { Placement, ResolveOptions } from "@patina/placement";
 import { PLACEMENT_STATUS, resolveOptions } from "@patina/view-io";
 import { monotonicMs } from "@patina/system";
 import type { Recalled } from "@patina/view";
@@ -14,37 +16,74 @@ import type { Resolving } from "./resolving.js";
 
 /** Prepared texts. Those that were used longest ago are dropped, and prepared again. */
 const PREPARED_BYTES_MAX = 64 << 20;
+/** A text that is compared also keeps the objects that it was made of, which take about twice its size. */
+const COMPARED_BYTES_PER_BYTE = 3;
 
-interface Prepared {
+/** Given again without a question to the regions. */
+interface Aged {
   readonly agesAt: Recalled["agesAt"];
   readonly text: AgedText;
 }
 
+/** Given again if the regions say the same. */
+interface Compared {
+  readonly options: ResolveOptions;
+  readonly placement: Placement;
+  readonly answer: DirectAnswer;
+}
+
+type Send = (answer: DirectAnswer) => void;
+
 /** Returns the direct route. */
 export function addPlacementRoute(app: Hono, resolving: Resolving): DirectRoute {
-  const byUrl = new LRUCache<string, Prepared>({
+  const byUrl = new LRUCache<string, Aged | Compared>({
     maxSize: PREPARED_BYTES_MAX,
-    sizeCalculation: ({ text }, url) => text.bytes + url.length,
+    sizeCalculation: (it, url) =>
+      url.length + ("text" in it ? it.text.bytes : it.answer.bytes * COMPARED_BYTES_PER_BYTE),
   });
+  const askAgain = (url: string, { options, placement: earlier, answer }: Compared, send: Send): void => {
+    const done = (placement: Placement): void => {
+      if (placement === earlier) return send(answer);
+      const anew = { options, placement, answer: answerOf(placement) };
+      if (isWorthKeeping(placement)) byUrl.set(url, anew);
+      else byUrl.delete(url);
+      send(anew.answer);
+    };
+    resolving.ask(earlier.app, options, done, earlier);
+  };
   serve(app, API.getPlacement, async (c) => {
     const [name, options] = [c.req.param("app"), resolveOptions((it) => c.req.query(it))];
-    const recalled = options.maxAgeMs === undefined ? undefined : resolving.router.resolver.recall(name, options);
-    if (recalled === undefined) {
-      const placement = await resolving.resolve(name, options);
-      c.status(PLACEMENT_STATUS[placement.result]);
-      return placement;
-    }
     const { pathname, search } = new URL(c.req.url);
-    byUrl.set(pathname + search, { agesAt: recalled.agesAt, text: new AgedText(recalled.placement) });
-    resolving.count("found");
-    return recalled.placement;
+    const recalled = options.maxAgeMs === undefined ? undefined : resolving.router.resolver.recall(name, options);
+    if (recalled !== undefined) {
+      byUrl.set(pathname + search, { agesAt: recalled.agesAt, text: new AgedText(recalled.placement) });
+      resolving.count("found");
+      return recalled.placement;
+    }
+    const placement = await resolving.resolve(name, options);
+    const isRepeated = options.maxAgeMs === undefined && options.wait === undefined;
+    if (isRepeated && isWorthKeeping(placement))
+      byUrl.set(pathname + search, { options, placement, answer: answerOf(placement) });
+    c.status(PLACEMENT_STATUS[placement.result]);
+    return placement;
   });
   return (url) => {
     const prepared = byUrl.get(url);
     if (prepared === undefined) return undefined;
+    if (!("text" in prepared)) return (send: Send) => askAgain(url, prepared, send);
     const ages = prepared.agesAt(monotonicMs());
     if (ages === undefined) return void byUrl.delete(url);
     resolving.count("found");
     return { status: PLACEMENT_STATUS.found, ...prepared.text.at(ages) };
   };
+}
+
+/** Names that nobody has must not displace the texts of real apps. */
+function isWorthKeeping({ result, complete }: Placement): boolean {
+  return result === "found" && complete;
+}
+
+function answerOf(placement: Placement): DirectAnswer {
+  const json = JSON.stringify(placement);
+  return { status: PLACEMENT_STATUS[placement.result], json, bytes: Buffer.byteLength(json) };
 }

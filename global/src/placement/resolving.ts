@@ -2,7 +2,14 @@
 import { connectToRegions, systemClock } from "@patina/view-io";
 import type { Correction, Placement, ResolveOptions, RouterConfig, Switches } from "@patina/placement";
 import type { RouterMetrics } from "@patina/telemetry";
-import { defaultLinkConfig, defaultViewConfig, type Router, type RouterMap, startRouter } from "@patina/view";
+import {
+  defaultLinkConfig,
+  defaultViewConfig,
+  type Resolved,
+  type Router,
+  type RouterMap,
+  startRouter,
+} from "@patina/view";
 import type { Doubt } from "../regions/doubts.js";
 
 export interface ResolvingOptions {
@@ -33,15 +40,19 @@ export class Resolving {
     });
   }
 
-  /** Throws `too-many`. */
+  /** Rejects with `too-many`. */
   async resolve(app: string, options: ResolveOptions): Promise<Placement> {
-    return new Promise((resolve) => {
-      this.router.resolver.resolve(app, options, ({ placement, corrections }) => {
-        for (const correction of corrections) this.#correct(correction);
-        this.count(placement.result);
-        resolve(placement);
-      });
-    });
+    return new Promise((resolve) => this.ask(app, options, resolve));
+  }
+
+  /** Like `Resolver.resolve`. */
+  ask(app: string, options: ResolveOptions, done: (placement: Placement) => void, earlier?: Placement): void {
+    const report = ({ placement, corrections }: Resolved): void => {
+      for (const correction of corrections) this.#correct(correction);
+      this.count(placement.result);
+      done(placement);
+    };
+    this.router.resolver.resolve(app, options, report, earlier);
   }
 
   count(result: Placement["result"]): void {

@@ -13,7 +13,7 @@ import {
   WEIGHTS,
 } from "@patina/endpoints";
 import { type Candidate, type Candidates, candidatesOf } from "./candidates.js";
-import { mergeRegions, type PlacedRegion, type Placement, type RegionAnswer } from "./merge.js";
+import { isUnchanged, mergeRegions, type PlacedRegion, type Placement, type RegionAnswer } from "./merge.js";
 import { contactIn, distanceTo, type Location, type Near, nearestFirst } from "./near.js";
 import type { Missing, Plan } from "./plan.js";
 
@@ -118,10 +118,18 @@ export function withEndpoints(known: Known, question: Pick<Question, "near" | "r
   return endpoints === undefined ? known.placement : { ...known.placement, endpoints };
 }
 
-/** Merges the regions' answers in any order, and lists their endpoints. The plan has ordered the regions for its caller. */
-export function mergeAnswers(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
-  const known = { placement: mergeRegions(plan, answers, now), isBlind: !plan.complete };
-  return withEndpoints(known, { regions: plan.regions }, { rules: plan.endpointRules });
+/**
+ * Merges the regions' answers in any order, and lists their endpoints. The plan has ordered the regions for its caller. It returns
+ * `earlier` itself, a placement for the same question, if nothing has changed since. The caller can then keep what it has made of it.
+ */
+export function mergeAnswers(plan: Plan, answers: readonly RegionAnswer[], now: Now, earlier?: Placement): Placement {
+  const placement = mergeRegions(plan, answers, now);
+  if (earlier !== undefined && isUnchanged(earlier, placement)) return earlier;
+  return withEndpoints(
+    { placement, isBlind: !plan.complete },
+    { regions: plan.regions },
+    { rules: plan.endpointRules },
+  );
 }
 
 /** The part of all traffic that each of a region's used machines gets. */

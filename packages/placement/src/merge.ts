@@ -160,6 +160,19 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
   return { app: plan.app, result, complete, regions, missing, ...waited };
 }
 
+/**
+ * Whether two complete placements for the same question say the same. Rows are compared by identity, which is quick, and a region's rows stay the
+ * same objects until it sends others. So false does not prove a change.
+ */
+export function isUnchanged(before: Placement, after: Placement): boolean {
+  if (!before.complete || !after.complete || before.regions.length !== after.regions.length) return false;
+  return before.regions.every((placed, at) => {
+    const other = after.regions[at] ?? placed;
+    const fields = Object.keys(placed) as (keyof PlacedRegion)[];
+    return fields.length === Object.keys(other).length && fields.every((it) => placed[it] === other[it]);
+  });
+}
+
 /** The routes that their regions denied, in the plan's order. */
 export function correctionsOf(plan: Plan, answers: readonly RegionAnswer[]): Correction[] {
   const answered = firstByRegion(answers);

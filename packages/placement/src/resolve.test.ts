@@ -44,6 +44,27 @@ const here = (region: string, generation = 1): RegionAnswer => {
 const notHere = (region: string, generation = 1): RegionAnswer => ({ region, outcome: "not-here", generation });
 const unreachable = (region: string): RegionAnswer => ({ region, outcome: "unreachable", reason: "timed out" });
 
+test("an earlier placement is given again only while it is complete, and nothing has changed", () => {
+  const world: World = { regions: { a: "fresh", b: "fresh" }, routes: { a: "serving", b: "serving" } };
+  const [a, b] = [here("a"), here("b")];
+  const earlier = mergeAnswers(plan(world), [a, b], NOW);
+  expect(mergeAnswers(plan(world), [b, a], NOW, earlier)).toBe(earlier);
+  const others: [Plan, RegionAnswer[]][] = [
+    [plan(world), [a, { ...here("b"), machines: [] } as RegionAnswer]],
+    [plan(world), [a, { ...b, out: { w: "drained" } } as RegionAnswer]],
+    [plan(world), [a, { ...b, ageMs: 5, isBehind: true } as RegionAnswer]],
+    [plan(world), [a, notHere("b")]],
+    [plan(world), [a, unreachable("b")]],
+    [plan({ ...world, routes: { a: "serving", b: "standby" } }), [a, b]],
+    [plan({ ...world, complete: false }), [a, b]],
+  ];
+  for (const [later, answers] of others) {
+    const placement = mergeAnswers(later, answers, NOW, earlier);
+    expect(placement).not.toBe(earlier);
+    expect(placement).toEqual(mergeAnswers(later, answers, NOW));
+  }
+});
+
 describe("a plan", () => {
   test("asks serving before standby regions and near before far ones, whichever heartbeat has arrived", () => {
     const world: World = {

@@ -1,7 +1,8 @@
 /** Which requests the direct route answers. */
 import { once } from "node:events";
 import { createServer, request } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect } from "node:net";
+import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { inFront } from "./direct-route.js";
 
@@ -10,6 +11,8 @@ const server = createServer(
     (url) => {
       if (url === "/left") return undefined;
       if (url === "/thrown") throw new Error("not for the direct route");
+      if (url === "/later") return (send) => void setImmediate(send, { status: 200, json: '"later"', bytes: 7 });
+      if (url === "/thrown-later") return () => expect.unreachable("too many wait");
       return { status: 200, json: '"direct: é"', bytes: 12 };
     },
     async (_request, response) => void response.end("framework"),
@@ -33,6 +36,13 @@ describe("the direct route", () => {
   test("answers a plain GET in UTF-8", async () => {
     expect(await ask("GET", "/")).toBe('"direct: é"');
     expect(await ask("GET", "/", { "content-longevity": "1", "x-forwarded-encode": "none" })).toBe('"direct: é"');
+  });
+
+  test("may answer later, but leaves a pipelined request to the framework, which limits those", async () => {
+    expect([await ask("GET", "/later"), await ask("GET", "/thrown-later")]).toEqual(['"later"', "framework"]);
+    const socket = connect((server.address() as AddressInfo).port, "127.0.0.1");
+    socket.write("GET /later HTTP/1.1\r\nHost: a\r\n\r\nGET /later HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+    expect(await text(socket)).toMatch(/"later".*framework/s);
   });
 
   test.each([

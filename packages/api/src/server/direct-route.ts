@@ -3,6 +3,7 @@
  * here and go through the normal route.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { endingOnError } from "./port.js";
 
 export interface DirectAnswer {
   readonly status: number;
@@ -13,8 +14,11 @@ export interface DirectAnswer {
   readonly headers?: readonly string[];
 }
 
+/** An answer that has to wait for something. It throws to leave the request to the normal route, or else calls `send` once. */
+type LaterAnswer = (send: (answer: DirectAnswer) => void) => void;
+
 /** Gets a GET's path and query as sent. Returns undefined or throws to leave the request to the normal route. */
-export type DirectRoute = (url: string, request: IncomingMessage) => DirectAnswer | undefined;
+export type DirectRoute = (url: string, request: IncomingMessage) => DirectAnswer | LaterAnswer | undefined;
 
 type Listener = (request: IncomingMessage, response: ServerResponse) => void;
 type Framework = (request: IncomingMessage, response: ServerResponse) => Promise<void>;
@@ -29,9 +33,7 @@ export function inFront(
 ): Listener {
   return (request, response) => {
     const isDirect = isPlain(request) && isReader(request);
-    const answer = isDirect ? attempt(direct, request) : undefined;
-    if (answer === undefined) return void framework(request, response);
-    send(response, answer);
+    if (!isDirect || !attempt(direct, request, response)) void framework(request, response);
   };
 }
 
@@ -58,10 +60,20 @@ function isPlain({ method, httpVersion, rawHeaders }: IncomingMessage): boolean 
   return true;
 }
 
-function attempt(direct: DirectRoute, request: IncomingMessage): DirectAnswer | undefined {
+/** False if the request is left to the normal route. */
+function attempt(direct: DirectRoute, request: IncomingMessage, response: ServerResponse): boolean {
+  let answer: ReturnType<DirectRoute>;
   try {
-    return direct(request.url ?? "/", request);
+    answer = direct(request.url ?? "/", request);
+    if (typeof answer === "function") {
+      // A pipelined request has no socket yet. The normal route limits how many of those may wait.
+      if (response.socket === null) return false;
+      answer((later) => endingOnError(request.socket, () => send(response, later)));
+      return true;
+    }
   } catch {
-    return undefined; // The normal route fails the same way, and reports the error.
+    return false; // The normal route fails the same way, and reports the error.
   }
+  if (answer !== undefined) send(response, answer);
+  return answer !== undefined;
 }

@@ -76,14 +76,14 @@ export class Resolver {
     return placement.regions.every((it) => it.source === "kept") ? { placement, agesAt } : undefined;
   }
 
-  /** Throws `too-many`. */
-  resolve(app: string, options: ResolveOptions, done: (resolved: Resolved) => void): void {
+  /** Gives `earlier` again, a placement for the same question, if the regions still say the same. Throws `too-many`. */
+  resolve(app: string, options: ResolveOptions, done: (resolved: Resolved) => void, earlier?: Placement): void {
     const { clock, source, view } = this.#options;
     const plan = source.plan(app, options);
     const leave = view.admitWaiting();
     const finish = (answers: readonly RegionAnswer[]): void => {
       leave();
-      done({ placement: mergeAnswers(plan, answers, clock.now()), corrections: correctionsOf(plan, answers) });
+      done({ placement: mergeAnswers(plan, answers, clock.now(), earlier), corrections: correctionsOf(plan, answers) });
     };
     this.#follow(plan);
     this.#askAll(plan, plan.asks, false, (answers) => {

@@ -1,9 +1,9 @@
 /** Serves `GET /v1/apps?limit=&after=&contains=` in the order of names, which is that of the map. */
-import { setImmediate } from "node:timers/promises";
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, APPS_PAGE_MAX } from "@patina/contract";
 import type { Fib } from "@patina/placement";
+import { Slices } from "@patina/system";
 import type { Context, Hono } from "hono";
 
 /** Names per step of about two milliseconds. A search may pass millions, and resolutions must not wait. */
@@ -27,9 +27,10 @@ export function addAppList(app: Hono, fib: Fib): void {
 
 /** The first `count` names after `after` that have `part`, which is in lower case. */
 export async function firstAfter(fib: Fib, after: string, count: number, part = ""): Promise<readonly string[]> {
+  const slices = new Slices();
   if (part === "") return fib.appsAfter(after, count);
   const kept: string[] = [];
-  for (let last: string | undefined = after; last !== undefined && kept.length < count; await setImmediate()) {
+  for (let last: string | undefined = after; last !== undefined && kept.length < count; await slices.next()) {
     const names = fib.appsAfter(last, NAMES_PER_TURN);
     kept.push(...names.filter((name) => name.toLowerCase().includes(part)));
     last = names.at(-1);

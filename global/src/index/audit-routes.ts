@@ -1,9 +1,9 @@
 /** The routes through which a border reads its region's rows: their sums, some parts of them, or all of them. */
-import { setImmediate } from "node:timers/promises";
 import { serve } from "@patina/api";
 import { amongParts, AppError, INDEX_PARTS_MAX, isPartCount, partOf } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Rib, StoredPlacement } from "@patina/placement";
+import { Slices } from "@patina/system";
 import type { Context, Hono } from "hono";
 import type { Reloads } from "./reloads.js";
 import type { StoreRows, WithdrawnRow } from "./store-rows.js";
@@ -33,6 +33,7 @@ export function addAuditRoutes(app: Hono, { index, rib, reloads }: AuditParts): 
 
 /** Removed rows are read first: an app that returns meanwhile is then among the other rows. */
 async function partsPage(c: Context, index: StoreRows): Promise<IndexPage> {
+  const slices = new Slices();
   const region = c.req.query("region") ?? "";
   const isWanted = wantedIn(c);
   const { app, row } = cursorIn(c);
@@ -49,9 +50,9 @@ async function partsPage(c: Context, index: StoreRows): Promise<IndexPage> {
       if (sent !== undefined) page.withdrawn.push(sent);
       if (isFull(sent)) return { ...page, next: `withdrawn:${each.app}` };
     }
-    await setImmediate();
+    await slices.next();
   }
-  for (let after = row === undefined ? BEFORE_ALL_ROWS : BigInt(row); ; await setImmediate()) {
+  for (let after = row === undefined ? BEFORE_ALL_ROWS : BigInt(row); ; await slices.next()) {
     const names = index.namesOf(region, after, scannedPerStep);
     for (const [number, name] of names) {
       const sent = isWanted(name) ? rowOf(index.placementAt(number)) : undefined;
@@ -75,10 +76,11 @@ async function placementsPage(c: Context, index: StoreRows): Promise<IndexPage> 
 
 /** In steps, because there may be a day's worth of rows, and resolutions must not wait. */
 async function allWithdrawn(index: StoreRows, region: string): Promise<IndexPage["withdrawn"]> {
+  const slices = new Slices();
   const withdrawn = [];
   for (const some of index.withdrawn(region, INDEX.rowsPerPageMax)) {
     withdrawn.push(...some.map(withdrawnOf));
-    await setImmediate();
+    await slices.next();
   }
   return withdrawn;
 }

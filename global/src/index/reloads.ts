@@ -2,9 +2,9 @@
  * Rebuilds the map from the tables in steps, while the process serves other requests. A reload that is requested during another
  * one starts that again.
  */
-import { setImmediate as othersFirst } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import type { Rib } from "@patina/placement";
+import { Slices } from "@patina/system";
 
 export class Reloads {
   readonly #rib: Rib;
@@ -53,14 +53,15 @@ export class Reloads {
   }
 
   async #run(): Promise<void> {
+    const slices = new Slices();
     let taken = 0;
     try {
       while (taken !== this.#asked) {
         taken = this.#asked;
-        await othersFirst();
+        await slices.next();
         if (this.#isClosed) return;
         for (const _ of this.#rib.reloading()) {
-          await othersFirst();
+          await slices.next();
           if (this.#isClosed) return;
           if (taken !== this.#asked) break;
         }

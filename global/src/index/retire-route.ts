@@ -1,10 +1,9 @@
 /** `DELETE /v1/regions/:region` removes a retired region from the index. Until then, routers cannot tell it from a region that is down. */
-import { setImmediate } from "node:timers/promises";
 import { leaseOf, serve } from "@patina/api";
 import { AppError, type RowWrite, type SqlValue } from "@patina/base";
 import { API, PUBLISHED_ROWS_MAX } from "@patina/contract";
 import { defaultRouterConfig, gradeOf } from "@patina/placement";
-import { systemNow } from "@patina/system";
+import { systemNow, Slices } from "@patina/system";
 import type { Hono } from "hono";
 import { StoreRows } from "./store-rows.js";
 import { type IndexParts, writeRows } from "./index-routes.js";
@@ -23,8 +22,9 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
       });
     }
     const removeAll = async (): Promise<number> => {
+      const slices = new Slices();
       let apps = 0;
-      for (let after: string | undefined; ; await setImmediate()) {
+      for (let after: string | undefined; ; await slices.next()) {
         const rows = await index.placementsOf(region, after, PUBLISHED_ROWS_MAX);
         if (rows.length === 0) break;
         apps += await writeRows(

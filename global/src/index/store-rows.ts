@@ -1,8 +1,8 @@
 /** Reads the index rows for the map from this agent's database. */
-import { setImmediate } from "node:timers/promises";
 import { must, type SqlValue } from "@patina/base";
 import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/placement";
 import { decodeKey, encodeKey, type SqliteStore } from "@patina/store";
+import { Slices } from "@patina/system";
 
 /** Selects one region. The region is the last part of the key, and there may be many rows of others. */
 const WITHDRAWN = `SELECT key, epoch, hlc FROM _patina_tombstones
@@ -97,9 +97,10 @@ export class StoreRows implements RibRows {
    * through the rows of all regions, in steps.
    */
   async placementsOf(region: string, after: string | undefined, rowsMax: number): Promise<StoredPlacement[]> {
+    const slices = new Slices();
     const rows: StoredPlacement[] = [];
     let from: Bound = { sql: `app ${after === undefined ? ">=" : ">"} ?`, params: [after ?? ""] };
-    for (; rows.length < rowsMax; await setImmediate()) {
+    for (; rows.length < rowsMax; await slices.next()) {
       const end = this.#endOf(from, PASSED_PER_STEP);
       if (end === undefined) break;
       const to = bound("<=", end);

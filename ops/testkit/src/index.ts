@@ -27,6 +27,7 @@ export {
 } from "./processes/commands.js";
 export { agentCommand, CHECKOUT, type CommandLine, PATINA, patinaIn } from "./processes/programs.js";
 export { RESTART_AFTER_MS, Service } from "./processes/service.js";
+export { STRACE, syncsIn, withTracedSyncs } from "./processes/traced-syncs.js";
 export { run } from "./sandbox/command.js";
 export { Network } from "./sandbox/network.js";
 export { playInSandbox } from "./sandbox/play-in-sandbox.js";

@@ -8,13 +8,13 @@ import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";
 import type { Security } from "@patina/security";
 import type { BucketRow, QuarantineCursor, Repaired, SqliteStore } from "@patina/store";
-import { everySeconds, newSeed, type Stop, systemNow } from "@patina/system";
+import { everySeconds, newSeed, type Stop, systemNow, Slices } from "@patina/system";
 import { type AgentDriverOptions, seedsOf, startMembership } from "./driver-options.js";
 import { diskRefusal } from "./disk/disk-watch.js";
 import { supersededError } from "./replaced-errors.js";
 import { GroupCommit } from "./io/group-commit.js";
+import { Inlet, untilFull } from "./io/inlet.js";
 import { LogFlusher } from "./io/log-flusher.js";
-import { PausableQueue } from "./io/pausable-queue.js";
 import { BlackBox } from "./membership/black-box.js";
 import type { MembershipStatus } from "./membership/protocol.js";
 import type { MembershipThread } from "./membership/thread.js";
@@ -35,12 +35,12 @@ export class AgentDriver {
   readonly #observers = new Set<StepObserver>();
   readonly #timers = new Set<NodeJS.Timeout>();
   readonly #chores: Stop[] = [];
-  readonly #writes = new GroupCommit((writes) => this.#step({ kind: "write", writes }));
-  readonly #blackBox: BlackBox;
-  readonly #inlet = new PausableQueue<Input>(
-    (input) => this.#handle(input),
-    () => systemNow().monotonicMs,
+  readonly #writes = new GroupCommit(
+    (writes) => this.#handle({ kind: "write", writes }),
+    (step) => this.#inlet.give(step),
   );
+  readonly #blackBox: BlackBox;
+  readonly #inlet = new Inlet();
   #membership: MembershipThread | undefined;
   #streams: Streams | undefined;
   #flusher: LogFlusher | undefined;
@@ -189,19 +189,17 @@ export class AgentDriver {
 
   /**
    * Commits the write that `compute` returns, and lets nothing change the database in between. `full` aborts when too many inputs
-   * wait for it. One call at a time. Rejects like `write`.
+   * wait for it. Rejects like `write`.
    */
   async writeAlone(compute: (full: AbortSignal) => Promise<Write>): Promise<WriteOutcome> {
     await this.earlierWrites();
-    const full = new AbortController();
-    const resume = this.#inlet.reserve(() => full.abort(crowdedError()));
-    const write = await compute(full.signal).catch((thrown: unknown) => {
-      resume();
-      throw thrown;
+    const { outcome } = await this.#inlet.alone(async (full) => {
+      const write = await compute(full);
+      if (this.#isStopped) throw stoppingError();
+      const ticketed = this.#writes.newTicket();
+      this.#handle({ kind: "write", writes: [{ ticket: ticketed.ticket, write }] });
+      return ticketed;
     });
-    if (this.#isStopped) throw stoppingError();
-    const { ticket, outcome } = this.#writes.newTicket();
-    resume({ kind: "write", writes: [{ ticket, write }] });
     return outcome;
   }
 
@@ -211,12 +209,9 @@ export class AgentDriver {
     while (this.#agent.defersWrites);
   }
 
-  /**
-   * Makes inputs wait until the returned function is called, or for half a second at most, so that another connection can
-   * write.
-   */
-  holdWrites(): () => void {
-    return this.#inlet.hold();
+  /** Makes inputs wait while another connection writes, unless too many of them pile up. */
+  async holdWrites(during: () => Promise<unknown>): Promise<void> {
+    await this.#inlet.alone(async (full) => untilFull(during(), full));
   }
 
   /**
@@ -226,13 +221,14 @@ export class AgentDriver {
   async retryQuarantined(): Promise<{ applied: number; remaining: number }> {
     let applied = 0;
     let at: QuarantineCursor | undefined;
+    const slices = new Slices();
     do {
       const { outcome, next } = this.#orThrow(() => this.store.retryQuarantined(at));
       applied += outcome.applied;
       at = next;
       if (outcome.rows.length > 0) this.#emit({ kind: "changed", source: "remote", rows: outcome.rows });
       for (const conflict of outcome.conflicts) this.#emit(conflict);
-      await new Promise((resolve) => setImmediate(resolve));
+      await slices.next();
     } while (at !== undefined && !this.#isStopped);
     return { applied, remaining: this.#isStopped ? 0 : this.store.quarantinedCount() };
   }
@@ -252,15 +248,16 @@ export class AgentDriver {
   /** Commits the accepted writes, leaves the cluster, and closes everything except the store. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
-    this.#inlet.empty();
+    this.#inlet.drain();
     this.#writes.close(stoppingError());
-    this.#dataDir.rememberPeers(this.#agent.remember(systemNow()));
+    const remembered = this.#rememberPeers();
     this.#isStopped = true;
     for (const timer of this.#timers) clearTimeout(timer);
     for (const stop of this.#chores) stop();
     await this.#membership?.leave();
     await this.#streams?.stop();
     await this.#flusher?.close();
+    await remembered;
   }
 
   async #openStreams({ gossip, security, tellTime, store }: AgentDriverOptions): Promise<Streams> {
@@ -279,14 +276,15 @@ export class AgentDriver {
   }
 
   #step(input: Input): void {
-    if (!this.#isStopped) this.#inlet.give(input);
+    if (this.#isStopped) return;
+    this.#inlet.give(() => this.#handle(input), input.kind === "stream-frame" ? input.bytes.length : 0);
   }
 
-  #handle(input: Input): void {
+  #handle(input: Input, now = systemNow()): void {
     if (this.#isStopped) return;
     this.#noteStep(input);
     if (input.kind === "slowdown" && this.#streams !== undefined) this.#streams.slowdown = input.factor;
-    const effects = this.#agent.handle(input, systemNow());
+    const effects = this.#agent.handle(input, now);
     for (const effect of effects) this.#perform(effect);
     for (const observer of this.#observers) observer(input, effects);
   }
@@ -334,8 +332,14 @@ export class AgentDriver {
 
   #wake(timer: AgentTimer): void {
     const input = { kind: "wake", timer } as const;
-    if (timer.kind !== "sync" || !this.#agent.syncsAt(systemNow())) this.#step(input);
-    else void this.#flusher?.flushBefore(input, this.#inlet);
+    // This round writes nothing, and must not wait: while frames wait for a slow disk, it is what finds that the copy is stale.
+    if (timer.kind === "marks" && this.#inlet.isHeld && !this.#agent.defersWrites) return this.#handle(input);
+    if (timer.kind !== "sync") return this.#step(input);
+    this.#inlet.give(() => {
+      const now = systemNow();
+      if (this.#isStopped || !this.#agent.syncsAt(now)) this.#handle(input, now);
+      else void this.#flusher?.flushBefore(() => this.#handle(input), this.#inlet);
+    });
   }
 
   #noteStep(input: Input): void {
@@ -378,8 +382,12 @@ export class AgentDriver {
     }
   }
 
+  async #rememberPeers(): Promise<void> {
+    return this.#dataDir.rememberPeers(this.#agent.remember(systemNow()));
+  }
+
   #beginChores(): void {
-    const remember = (): void => this.#dataDir.rememberPeers(this.#agent.remember(systemNow()));
+    const remember = (): void => void this.#rememberPeers();
     // A start behind a cut has to know whom it misses, so a new member is saved at once.
     let saved = 0;
     const rememberNew = (): void => {
@@ -404,12 +412,6 @@ export class AgentDriver {
       this.#dataDir.noteJoining(isNoted);
     });
   }
-}
-
-function crowdedError(): AppError {
-  return new AppError("store-busy", "the transaction, which changed nothing, kept too many other changes waiting", {
-    hint: "Split it, write by key, or try again when the region is less busy.",
-  });
 }
 
 function stoppingError(): AppError {

@@ -75,6 +75,7 @@ export interface DaemonParts {
   /** Set once this agent knows that its host was revoked or rotated out. */
   readonly shutOut: () => AppError | undefined;
   readonly integrity: Integrity;
+  readonly maintenance: Maintenance;
   readonly metrics: AgentMetrics;
   readonly apiUrl: string;
   readonly security: ReturnType<typeof watchSecurity> | undefined;
@@ -144,6 +145,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     generations: service?.generations,
     shutOut: () => access.revoked ?? service?.shutOut.whyUnready,
     integrity: new Integrity(driver, maintenance),
+    maintenance,
     metrics,
     apiUrl,
     security: watch,
@@ -187,7 +189,10 @@ function openMaintenance({
   closing,
 }: Pick<DaemonParts, "dataDir" | "driver" | "closing">): Maintenance {
   const isPaused = (): boolean => driver.store.disk.trouble === "doubtful";
-  const maintenance = new Maintenance(dataDir.databasePath, { holdWrites: () => driver.holdWrites(), isPaused });
+  const maintenance = new Maintenance(dataDir.databasePath, {
+    holdWrites: (during) => driver.holdWrites(during),
+    isPaused,
+  });
   closing.add(() => maintenance.close());
   return maintenance;
 }

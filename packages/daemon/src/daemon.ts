@@ -182,6 +182,11 @@ export class Daemon {
     return openReaders(this.#parts, program);
   }
 
+  /** For another database of this agent; see `Maintenance.restartLogOf`. */
+  async restartLogOf(path: string): Promise<void> {
+    await this.#parts.maintenance.restartLogOf(path);
+  }
+
   /** Opens a listener until the agent stops. Throws `port-in-use` or `config-invalid`. */
   async listen(listener: Listener): Promise<void> {
     await this.#parts.listeners.listen(listener);

@@ -4,7 +4,10 @@
  *   node.json    the node's id, and the number of its last start
  *   peers.json   the last known members, to find the cluster again when every seed is gone
  *   routers.json the global agents that a worker has learned
+ *   silent.json  the members that a worker surely knows to be silent
  *   state.db     the database, with its -wal and -shm
+ *   history.db   what ran where, as this agent has seen it
+ *   followed.db  a worker's last known machines of other regions
  *   live.db      the live queries with their rows and last changes; without it their clients start over
  *   joining      marks a new database, until it has caught up with its cluster
  *   lock         held while a process uses the directory
@@ -15,7 +18,7 @@ import { join } from "node:path";
 import { isRemembered, type Remembered } from "@patina/replication";
 import { AppError, isNodeId, messageOf, type NodeId } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { writeDurably, newNodeId } from "@patina/system";
+import { BackgroundFile, newNodeId, writeDurably } from "@patina/system";
 
 export interface Identity {
   readonly nodeId: NodeId;
@@ -25,6 +28,7 @@ export interface Identity {
 
 const JOINING_FILE = "joining";
 const IDENTITY_FILE = "node.json";
+const PEERS_FILE = "peers.json";
 
 export class DataDir {
   readonly path: string;
@@ -34,7 +38,9 @@ export class DataDir {
   readonly #lock: Database;
   /** Files that the disk has refused, with their text, or undefined for a file to delete. */
   readonly #unsaved = new Map<string, { readonly text: string | undefined; readonly reason: string }>();
-  #peersWritten: string | undefined;
+  readonly #peersFile: BackgroundFile;
+  #peersText: string | undefined;
+  #whyPeersUnsaved: string | undefined;
 
   /**
    * Locks the directory for this process. A certificate fixes the node's id: `nodeId` names a new directory, and must match an
@@ -44,6 +50,10 @@ export class DataDir {
   constructor(path: string, wallMs: number, nodeId?: NodeId, databasePath = join(path, "state.db")) {
     this.path = path;
     this.databasePath = databasePath;
+    const peersPath = join(path, PEERS_FILE);
+    this.#peersFile = new BackgroundFile(peersPath, (failure) => {
+      this.#whyPeersUnsaved = failure && `cannot write ${peersPath}: ${failure.message}`;
+    });
     this.#lock = takeLock(path);
     try {
       const file = join(path, IDENTITY_FILE);
@@ -67,12 +77,13 @@ export class DataDir {
   /** Why one of the small files is not up to date. An agent runs without them. */
   get whyUnsaved(): string | undefined {
     const [first] = this.#unsaved.values();
-    return first?.reason;
+    return first?.reason ?? this.#whyPeersUnsaved;
   }
 
   /** Writes the files again that the disk has refused. */
   saveAgain(): void {
     for (const [name, { text }] of this.#unsaved) this.#save(name, text);
+    if (this.#whyPeersUnsaved !== undefined && this.#peersText !== undefined) this.#peersFile.write(this.#peersText);
   }
 
   /** On disk, because rows that a newcomer takes meanwhile make its database look like any other at the next start. */
@@ -102,14 +113,16 @@ export class DataDir {
 
   /** The members known when the process last ran. A damaged file counts as empty, since seeds are configured, too. */
   static peersIn(path: string): Remembered[] {
-    const peers = parsed(readText(join(path, "peers.json")));
+    const peers = parsed(readText(join(path, PEERS_FILE)));
     return Array.isArray(peers) ? peers.filter(isRemembered) : [];
   }
 
-  rememberPeers(members: readonly Remembered[]): void {
+  /** Resolves once the disk has taken or refused them. Only a stop has to wait for that. */
+  async rememberPeers(members: readonly Remembered[]): Promise<void> {
     const text = JSON.stringify(members);
-    if (text !== this.#peersWritten) this.#save("peers.json", text);
-    this.#peersWritten = text;
+    if (text !== this.#peersText) this.#peersFile.write(text);
+    this.#peersText = text;
+    await this.#peersFile.settled();
   }
 
   /** Throws `data-dir-in-use` when a process uses the directory. A missing directory is free. */

@@ -28,4 +28,5 @@ export { hostAuthorities } from "./host-authorities.js";
 export { type HostSettings, hostSettings } from "./host-settings.js";
 export { addressesOfName, interfaceAddresses, OwnAddresses, sourceTowards } from "./own-addresses.js";
 export { whyUnreachable } from "./reachable.js";
-export { inSlices } from "./slices.js";
+export { giveWay, inSlices, SLICE_MS, Slices } from "./slices.js";
+export { BackgroundFile } from "./background-file.js";

@@ -1,6 +1,6 @@
 /** Work in slices, by a clock that only the steps move. */
 import { expect, test } from "vitest";
-import { inSlices } from "./slices.js";
+import { inSlices, Slices } from "./slices.js";
 
 /** Returns how many steps ran in each turn of the event loop. */
 async function stepsByTurn(stepMs: number, steps: number): Promise<number[]> {
@@ -15,16 +15,36 @@ async function stepsByTurn(stepMs: number, steps: number): Promise<number[]> {
     nowMs += stepMs;
     return --left > 0;
   };
-  await inSlices(step, { workMs: 12, sliceMs: 4, pauseMs: 1 }, () => nowMs);
+  await inSlices(step, { workMs: 3, pauseMs: 1 }, () => nowMs);
   await new Promise((resolve) => setImmediate(resolve));
   return turns;
 }
 
 test("other work runs after each slice, and the work ends with its time or with its last step", async () => {
-  expect(await stepsByTurn(1, 100)).toEqual([4, 4, 4]);
-  expect(await stepsByTurn(1, 6)).toEqual([4, 2]);
+  expect(await stepsByTurn(0.25, 100)).toEqual([4, 4, 4]);
+  expect(await stepsByTurn(0.25, 6)).toEqual([4, 2]);
 });
 
 test("a step that is longer than a slice counts with its whole time", async () => {
-  expect(await stepsByTurn(7, 100)).toEqual([1, 1]);
+  expect(await stepsByTurn(1.75, 100)).toEqual([1, 1]);
+});
+
+/** After a step of 30 ms, so many turns of the event loop each have 2 ms of other work. Returns how many of them go first. */
+async function turnsGivenWay(busyTurns: number): Promise<number> {
+  let [nowMs, done] = [0, 0];
+  const slices = new Slices(() => nowMs);
+  const other = (): void => {
+    nowMs += 2;
+    if (++done < busyTurns) setImmediate(other);
+  };
+  setImmediate(other);
+  nowMs += 30;
+  await slices.next();
+  return done;
+}
+
+test("a long step gives way until nothing waits, but no longer than it took itself", async () => {
+  expect(await turnsGivenWay(1)).toBe(1);
+  expect(await turnsGivenWay(10)).toBe(10);
+  expect(await turnsGivenWay(1000)).toBe(15);
 });

@@ -1,12 +1,16 @@
 /** Keeps the surely silent nodes in the agent's directory, so that its restart in a minority brings no dead machine back. */
 import { join } from "node:path";
 import type { Daemon } from "@patina/daemon";
-import { readJsonFile, writeDurably } from "@patina/system";
+import { BackgroundFile, readJsonFile } from "@patina/system";
 import { z } from "zod";
 import type { SilentNodes } from "./host-agent.js";
 
-export function silentNodesIn({ config, log }: Pick<Daemon, "config" | "log">): SilentNodes {
-  const path = join(config.node_dir, "silent.json");
+export function silentNodesIn(daemon: Pick<Daemon, "config" | "log" | "onStop">): SilentNodes {
+  const path = join(daemon.config.node_dir, "silent.json");
+  const file = new BackgroundFile(path, (err) => {
+    if (err !== undefined) daemon.log.warn({ err }, "cannot keep the silent members for the next start");
+  });
+  daemon.onStop(async () => file.settled());
   return {
     read: () => {
       try {
@@ -15,12 +19,6 @@ export function silentNodesIn({ config, log }: Pick<Daemon, "config" | "log">): 
         return []; // Without the file, the routers' word remains.
       }
     },
-    keep: (nodes) => {
-      try {
-        writeDurably(path, JSON.stringify(nodes));
-      } catch (err) {
-        log.warn({ err }, "cannot keep the silent members for the next start");
-      }
-    },
+    keep: (nodes) => file.write(JSON.stringify(nodes)),
   };
 }

@@ -28,7 +28,7 @@ function startWorker() {
   });
   const view = new View({ clock, config: defaultViewConfig, source });
   const log = { warn: (facts: unknown) => expect.unreachable(JSON.stringify(facts)) };
-  const file = new FollowedFile({ dir, log, source, view, keepMs: 3_600_000 });
+  const file = new FollowedFile({ dir, log, source, view, keepMs: 3_600_000, restartLog: async () => undefined });
   onTestFinished(() => [view, source.link].forEach((it) => it.close()));
   const { mirror } = source.link;
   const take = (instances: readonly MachineRow[]): FleetPart => {

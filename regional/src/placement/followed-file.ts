@@ -6,7 +6,7 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Daemon } from "@patina/daemon";
 import { Database } from "@patina/sqlite";
-import { systemNow } from "@patina/system";
+import { monotonicMs, systemNow } from "@patina/system";
 import {
   applyPatch,
   type FleetPart,
@@ -22,11 +22,15 @@ import {
  * appended to `patches`, and its times are those of the last one. Agents of 0.2.0 read only `apps`, so there such an app is stale.
  */
 const SCHEMA = `
-  PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -1024;
+  PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -1024;
   CREATE TABLE IF NOT EXISTS apps (app TEXT PRIMARY KEY, part TEXT NOT NULL, arrived REAL NOT NULL, stale_since REAL);
   CREATE TABLE IF NOT EXISTS patches (app TEXT NOT NULL, base REAL NOT NULL, patch TEXT NOT NULL, arrived REAL NOT NULL, stale_since REAL);
   CREATE INDEX IF NOT EXISTS patches_by_app ON patches (app);
-  CREATE TABLE IF NOT EXISTS link (one INTEGER PRIMARY KEY, current_at REAL NOT NULL, regions TEXT NOT NULL);`;
+  CREATE TABLE IF NOT EXISTS link (one INTEGER PRIMARY KEY, current_at REAL NOT NULL, regions TEXT NOT NULL);
+  PRAGMA synchronous = NORMAL;`;
+
+/** A commit waits for the disk only if it writes the log back or starts it over. From this length on, another thread does both. */
+const LOG_PAGES_MAX = 1000;
 
 /** A shorter state fits into one page, and is written whole. */
 const PATCHED_CHARS_MIN = 4096;
@@ -35,8 +39,8 @@ const PATCH_CHARS_MIN = 2048;
 
 /** A crash loses the changes of this time. */
 const SAVE_AFTER_MS = 500;
-/** Apps of one transaction. The rest follows at once. */
-const SAVED_MAX = 1000;
+/** A transaction takes no further app after this time. The rest follows at once. */
+const SAVING_MS_MAX = 2;
 /** Without changes, the time of the last contact is saved this often. After a crash, ages are at most this much too high. */
 const CONTACT_EVERY_MS = 30_000;
 
@@ -46,6 +50,7 @@ export interface FollowedFileOptions {
   readonly source: WorkerSource;
   readonly view: View;
   readonly keepMs: number;
+  readonly restartLog: Daemon["restartLogOf"];
 }
 
 interface Patched {
@@ -70,6 +75,7 @@ export class FollowedFile {
   /** The file has failed, and is still there. Its apps must not count as current again. */
   #isSpoiled = false;
   #isFailing = false;
+  #isRestartingLog = false;
 
   /** Puts the file's apps into the view. */
   constructor(options: FollowedFileOptions) {
@@ -98,9 +104,9 @@ export class FollowedFile {
   #load(): void {
     const { source, view, keepMs } = this.#options;
     const db = this.#open().exec(SCHEMA);
-    const { wallMs, monotonicMs } = systemNow();
+    const { wallMs, monotonicMs: nowMs } = systemNow();
     // A clock that was set back must not make an app younger than it is now.
-    const local = (ms: number): number => monotonicMs - Math.max(0, wallMs - ms);
+    const local = (ms: number): number => nowMs - Math.max(0, wallMs - ms);
     for (const table of ["apps", "patches"])
       db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
     db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
@@ -147,25 +153,38 @@ export class FollowedFile {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
       this.#dueMs = Infinity;
-      const isSaved = this.#orDelete(() => this.#save(SAVED_MAX));
+      if (this.#isRestartingLog) return this.#saveWithin(SAVE_AFTER_MS);
+      const isSaved = this.#orDelete(() => {
+        this.#save(monotonicMs() + SAVING_MS_MAX);
+        this.#restartLongLog();
+      });
       if (this.#unsaved.size + this.#saved.size > 0)
         this.#saveWithin(isSaved && this.#unsaved.size > 0 ? 0 : CONTACT_EVERY_MS);
     }, ms).unref();
   }
 
-  #save(appsMax: number): void {
+  #restartLongLog(): void {
+    const [state] = (this.#db?.pragma("wal_checkpoint(NOOP)") ?? []) as { log: number }[];
+    if (state === undefined || state.log < LOG_PAGES_MAX) return;
+    this.#isRestartingLog = true;
+    // After a failure the next save tries again, or meets the fault itself.
+    const goOn = (): void => void (this.#isRestartingLog = false);
+    this.#options.restartLog(this.#path).then(goOn, goOn);
+  }
+
+  #save(untilMs: number): void {
     const { source } = this.#options;
     const { mirror } = source.link;
     if (this.#unsaved.size === 0 && (this.#saved.size === 0 || mirror.currentAtMs === this.#savedContactMs)) return;
     const db = this.#db ?? this.#open().exec(SCHEMA);
-    const { wallMs, monotonicMs } = systemNow();
-    const wall = (ms: number): number => Math.max(0, wallMs - monotonicMs + ms);
+    const now = systemNow();
+    const wall = (ms: number): number => Math.max(0, now.wallMs - now.monotonicMs + ms);
     const file = statementsOf(db);
     const places = [...source.regions].map(([region, location]) => ({ region, location }));
     db.transaction(() => {
-      let left = appsMax;
+      const waiting = this.#unsaved.size;
       for (const app of this.#unsaved) {
-        if (left-- <= 0) break;
+        if (this.#unsaved.size < waiting && monotonicMs() > untilMs) break;
         const [held, part] = [mirror.get(app), this.#partOf(app)];
         this.#unsaved.delete(app);
         if (held === undefined || part === undefined) {

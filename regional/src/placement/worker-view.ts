@@ -84,7 +84,8 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   daemon.watchFault("oversized-apps", () => parts.fault);
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, ownRegion: daemon.store.cluster.name, isOff: () => false });
-  const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs });
+  const restartLog = async (path: string): Promise<void> => daemon.restartLogOf(path);
+  const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs, restartLog });
   const watchFeed = watchFeedOf(parts, source, daemon.store.cluster.generation);
   daemon.onStop(() => {
     for (const part of [watchFeed, watches, file, view, source, parts]) part.close();

@@ -9,7 +9,7 @@ import { Rng } from "@patina/base";
 import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/border";
-import { everySecondsAlone, newSeed, readJsonFile, systemNow, writeDurably } from "@patina/system";
+import { BackgroundFile, everySecondsAlone, newSeed, readJsonFile, systemNow } from "@patina/system";
 import { z } from "zod";
 
 /** The least pause between two rounds of questions. */
@@ -72,15 +72,18 @@ export class Routers {
     if (kept !== undefined && isDeepStrictEqual(kept.configured, this.#list.configured)) {
       this.#use(withRouters({ ...kept, learned: [] }, kept.learned));
     }
+    const file = new BackgroundFile(path, (err) => {
+      if (err !== undefined)
+        agent.log.warn({ err }, "cannot keep the addresses of the global agents for the next start");
+    });
     this.onChanged(() => {
       agent.log.info(this.#list, "the known global agents have changed");
-      try {
-        writeDurably(path, JSON.stringify(this.#list));
-      } catch (err) {
-        agent.log.warn({ err }, "cannot keep the addresses of the global agents for the next start");
-      }
+      file.write(JSON.stringify(this.#list));
     });
-    agent.onStop(() => this.#stopped.abort());
+    agent.onStop(async () => {
+      this.#stopped.abort();
+      await file.settled();
+    });
     const follow = async (): Promise<void> => {
       if (systemNow().monotonicMs >= this.#nextRoundMs) await this.#round(agent);
     };

@@ -25,9 +25,9 @@ import { appsOn, workerColumns } from "../machines/machines.js";
 import type { Vouching } from "../machines/vouching.js";
 import { named } from "./findings.js";
 
-const IN_EACH_SECOND = { workMs: 20, sliceMs: 1, pauseMs: 20 };
+const IN_EACH_SECOND = { workMs: 20, pauseMs: 20 };
 /** Somebody waits for the result. */
-const WHILE_ASKED = { workMs: 250, sliceMs: 1, pauseMs: 2 };
+const WHILE_ASKED = { workMs: 250, pauseMs: 2 };
 const HURRY_FOR_MS = 10_000;
 /** An agent that is not in charge keeps its count so long after a question. */
 const KEEP_FOR_MS = 600_000;

@@ -64,7 +64,7 @@ async function startAgentAt(
       api: "http://127.0.0.1:0",
       config,
     });
-    const maintenance = new Maintenance(dataDir.databasePath, { holdWrites: () => driver.holdWrites() });
+    const maintenance = new Maintenance(dataDir.databasePath, { holdWrites: (during) => driver.holdWrites(during) });
     const stop = async (): Promise<void> => {
       await maintenance.close();
       await driver.stop();

@@ -1,4 +1,4 @@
-/** Gathers the writes of one turn of the event loop into groups that share a transaction, and gives each caller its outcome. */
+/** Gathers the writes that arrive until the agent can commit into groups that share a transaction, and gives each caller its outcome. */
 import type { Ticketed } from "@patina/replication";
 import { AppError, type Write, type WriteOutcome } from "@patina/base";
 
@@ -9,13 +9,18 @@ const WRITES_PER_GROUP = 256;
 
 export class GroupCommit {
   readonly #commit: (writes: readonly Ticketed[]) => void;
+  readonly #inTurn: (step: () => void) => void;
   readonly #queued: Ticketed[] = [];
   readonly #waiting = new Map<number, (outcome: WriteOutcome) => void>();
   #tickets = 0;
   #isCommitScheduled = false;
 
-  /** Each write that `commit` gets must be settled, at once or later. */
-  constructor(commit: (writes: readonly Ticketed[]) => void) {
+  /**
+   * Each write that `commit` gets must be settled, at once or later. A group is formed only when `inTurn` runs its step, or the writes
+   * that arrive while it waits would each need a sync of their own.
+   */
+  constructor(commit: (writes: readonly Ticketed[]) => void, inTurn: (step: () => void) => void) {
+    this.#inTurn = inTurn;
     this.#commit = commit;
   }
 
@@ -52,11 +57,12 @@ export class GroupCommit {
   #scheduleCommit(): void {
     if (this.#isCommitScheduled) return;
     this.#isCommitScheduled = true;
-    setImmediate(() => {
+    const step = (): void => {
       this.#isCommitScheduled = false;
       this.#commitQueued();
       if (this.#queued.length > 0) this.#scheduleCommit();
-    });
+    };
+    setImmediate(this.#inTurn, step);
   }
 
   #commitQueued(): void {

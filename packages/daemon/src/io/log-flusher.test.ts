@@ -6,8 +6,8 @@ import { setImmediate } from "node:timers/promises";
 import { SqliteStore } from "@patina/store";
 import { newDbId, newNodeId } from "@patina/system";
 import { expect, onTestFinished, test } from "vitest";
+import { Inlet } from "./inlet.js";
 import { LogFlusher } from "./log-flusher.js";
-import { PausableQueue } from "./pausable-queue.js";
 
 function start(flushedPath?: string) {
   const dir = mkdtempSync(join(tmpdir(), "flusher-"));
@@ -35,10 +35,7 @@ function start(flushedPath?: string) {
     const [[count] = []] = store.read("SELECT value FROM _patina_meta WHERE key = 'syncs'");
     rounds.push({ isDurable: store.isDurable, ownSyncs: Number(count ?? 0) });
   };
-  const inlet = new PausableQueue<() => void>(
-    (input) => input(),
-    () => 0,
-  );
+  const inlet = new Inlet(() => 0);
   receive();
   return { flusher, inlet, receive, sync, rounds };
 }

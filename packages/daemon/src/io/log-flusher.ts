@@ -4,7 +4,7 @@
  */
 import { type FileHandle, open } from "node:fs/promises";
 import type { SqliteStore } from "@patina/store";
-import type { PausableQueue } from "./pausable-queue.js";
+import { type Inlet, untilFull } from "./inlet.js";
 
 type Flushed = Pick<SqliteStore, "writeMark" | "noteFlushed">;
 
@@ -14,22 +14,20 @@ export class LogFlusher {
   readonly #file: Promise<FileHandle | undefined>;
   /** After a failure, a sync that succeeds proves nothing about earlier pages. */
   #isUsable = true;
+  #flushedMark: number | undefined;
 
   constructor(walPath: string, store: Flushed) {
     this.#store = store;
     this.#file = open(walPath).catch(() => undefined);
   }
 
-  /** Gives the input to the queue once the log is on disk. Other inputs go on during a first pass, and wait during a second one. */
-  async flushBefore<Input>(input: Input, inlet: PausableQueue<Input>): Promise<void> {
-    const isDone = await this.#flush();
-    if (isDone || !this.#isUsable || inlet.isHeld) return inlet.give(input);
-    const resume = await new Promise<(first: Input) => void>((resolve) => {
-      // With too many waiting inputs, the wait ends early.
-      const end = inlet.reserve(() => resolve(end));
-      void this.#flush().then(() => resolve(end));
+  /** Runs `step` once the log is on disk. Other steps go on during a first pass. If they have written, they wait during a second one. */
+  async flushBefore(step: () => void, inlet: Inlet): Promise<void> {
+    await this.#flush();
+    await inlet.alone(async (full) => {
+      if (this.#isUsable && this.#flushedMark !== this.#store.writeMark) await untilFull(this.#flush(), full);
+      step();
     });
-    resume(input);
   }
 
   /** Call it before the store closes. */
@@ -38,17 +36,16 @@ export class LogFlusher {
     await (await this.#file)?.close().catch(() => undefined);
   }
 
-  /** True if nothing was written meanwhile. */
-  async #flush(): Promise<boolean> {
+  async #flush(): Promise<void> {
     try {
       const file = await this.#file;
-      if (file === undefined || !this.#isUsable) return (this.#isUsable = false);
+      if (file === undefined) this.#isUsable = false;
+      if (file === undefined || !this.#isUsable) return;
       const mark = this.#store.writeMark;
       await file.datasync();
-      this.#store.noteFlushed(mark);
-      return mark === this.#store.writeMark;
+      this.#store.noteFlushed((this.#flushedMark = mark));
     } catch {
-      return (this.#isUsable = false);
+      this.#isUsable = false;
     }
   }
 }

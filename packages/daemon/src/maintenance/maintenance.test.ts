@@ -81,9 +81,9 @@ test(
     const own = join(dir, "flooded.db");
     const store = open(own);
     let [holds, isHeld, written] = [0, false, 0];
-    const holdWrites = (): (() => void) => {
+    const holdWrites = async (during: () => Promise<unknown>): Promise<void> => {
       [holds, isHeld] = [holds + 1, true];
-      return () => (isHeld = false);
+      await during().finally(() => (isHeld = false));
     };
     const maintenance = new Built(own, { walLongBytes: 8 << 20, holdWrites });
     // The log's header gets new salts each time that it starts over. Its size would depend on how long each round has taken.
@@ -110,9 +110,9 @@ test("a single write-back makes the log start over, though writes go on meanwhil
   const store = open(own);
   let [isHeld, written, passSecond] = [false, 0, (): void => undefined];
   const maintenance = new Built(own, {
-    holdWrites: () => {
+    holdWrites: async (during) => {
       isHeld = true;
-      return () => (isHeld = false);
+      await during().finally(() => (isHeld = false));
     },
     repeat: (_, look) => {
       passSecond = look;
@@ -159,7 +159,7 @@ test("a long log is cut once writes have stopped for a minute", { timeout: 60_00
   try {
     const isCut = (): void => {
       passSecond();
-      expect(statSync(`${own}-wal`).size).toBe(0);
+      expect(statSync(`${own}-wal`).size).toBeLessThan(4096); // The header, and the page of the first commit.
     };
     await vi.waitFor(isCut, { timeout: 50_000, interval: 5 });
   } finally {

@@ -5,7 +5,7 @@ import type { Bucket, ScrubFinding } from "@patina/store";
 import { type everySeconds, everySecondsAlone, RpcWorker, type Stop } from "@patina/system";
 import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
 
-/** Once writes pause, the log is written back if it has this much. The next commit then starts it over, and waits for the disk. */
+/** Once writes pause, the log is written back if it has this much. */
 const QUIET_FROM_BYTES = 4 << 20;
 /**
  * During constant writes, the log starts over when it reaches this share of `walLongBytes`: 32 MiB. Waiting that long saves disk writes,
@@ -19,8 +19,8 @@ const WAL_LONG_BYTES = 256 << 20;
 const SHRINK = { afterSeconds: 60, fromBytes: 16 << 20 };
 
 export interface MaintenanceOptions {
-  /** Pauses the writes of this process until the returned function is called. Otherwise they would block inside SQLite. */
-  readonly holdWrites?: () => () => void;
+  /** Pauses the writes of this process during some work. Otherwise they would block inside SQLite. */
+  readonly holdWrites?: (during: () => Promise<unknown>) => Promise<unknown>;
   /** True while the disk may have lost pages of the log. They must not reach the database, since writing back checks nothing. */
   readonly isPaused?: () => boolean;
   readonly walLongBytes?: number;
@@ -32,7 +32,7 @@ export class Maintenance {
   /** A thread for requests that read whole tables, so that the log is kept short meanwhile. */
   #checks: RpcWorker<MaintenanceRequest> | undefined;
   readonly #startChecks: () => RpcWorker<MaintenanceRequest>;
-  readonly #holdWrites: () => () => void;
+  readonly #holdWrites: NonNullable<MaintenanceOptions["holdWrites"]>;
   readonly #path: string;
   readonly #walLongBytes: number;
   readonly #stopLooking: Stop;
@@ -45,9 +45,9 @@ export class Maintenance {
 
   constructor(path: string, { holdWrites, isPaused, walLongBytes = WAL_LONG_BYTES, repeat }: MaintenanceOptions = {}) {
     const program = new URL("./maintenance.worker.js", import.meta.url);
-    const data: MaintenanceData = { path, walLongBytes, startOverBytes: walLongBytes * START_OVER_AT_SHARE };
+    const data: MaintenanceData = { path };
     const start = (what: string): RpcWorker<MaintenanceRequest> => new RpcWorker(program, data, what);
-    this.#holdWrites = holdWrites ?? (() => () => undefined);
+    this.#holdWrites = holdWrites ?? (async (during) => during());
     this.#thread = start("maintenance");
     this.#startChecks = () => start("checking");
     this.#path = path;
@@ -67,6 +67,11 @@ export class Maintenance {
     return (await this.#check({ kind: "read-bucket", table, bucket })) as Bucket;
   }
 
+  /** Writes back the log of another database and starts it over, so that its writer never syncs. That writer must pause meanwhile. */
+  async restartLogOf(path: string): Promise<void> {
+    await this.#thread.ask({ kind: "start-over-other", path });
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#stopLooking();
@@ -80,16 +85,13 @@ export class Maintenance {
   }
 
   async #look(): Promise<void> {
-    if (!this.#isDue()) {
-      const isWasted = this.#quietSeconds >= SHRINK.afterSeconds && this.#fileBytes() > SHRINK.fromBytes;
-      if (!isWasted) return;
-      this.#quietSeconds = 0;
-      return void (await this.#thread.ask({ kind: "shrink" }));
-    }
+    const isDue = this.#isDue();
+    const isWasted = this.#quietSeconds >= SHRINK.afterSeconds && this.#fileBytes() > SHRINK.fromBytes;
+    if (!isDue && !isWasted) return;
+    if (isWasted) this.#quietSeconds = 0;
     const { mustStartOver } = (await this.#thread.ask({ kind: "write-back" })) as WrittenBack;
-    if (!mustStartOver) return;
-    const goOn = this.#holdWrites();
-    await this.#thread.ask({ kind: "start-over" }).finally(goOn);
+    const truncates = isWasted || this.#fileBytes() > this.#walLongBytes;
+    if (mustStartOver) await this.#holdWrites(async () => this.#thread.ask({ kind: "start-over", truncates }));
   }
 
   #isDue(): boolean {

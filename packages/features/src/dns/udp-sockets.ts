@@ -17,6 +17,8 @@ export type OnQuery = (message: Buffer, from: RemoteInfo, socket: UdpSocket) => 
 const WILDCARDS = ["0.0.0.0", "::"];
 /** An address that moves to this host is served correctly after this time. */
 const LOOK_EVERY_MS = 10_000;
+/** Queries wait in the kernel during a long step of the agent. The default holds about 250, and Linux allows up to `net.core.rmem_max`. */
+const RECEIVE_BUFFER_BYTES = 4 << 20;
 
 export class UdpSockets {
   readonly #onQuery: OnQuery;
@@ -79,6 +81,7 @@ export class UdpSockets {
     });
     isBound = true;
     if (this.#isClosed) return void socket.close();
+    enlargeBuffer(socket);
     socket.on("error", () => undefined); // A datagram could not be sent; the client asks again.
     this.#sockets.set(address, socket);
     const own: UdpSocket = {
@@ -86,6 +89,14 @@ export class UdpSockets {
       send: (reply, to, host) => socket.send(reply, to, host),
     };
     socket.on("message", (message, from) => this.#onQuery(message, from, own));
+  }
+}
+
+function enlargeBuffer(socket: Socket): void {
+  try {
+    socket.setRecvBufferSize(RECEIVE_BUFFER_BYTES);
+  } catch {
+    // Linux gives as much as it allows. Other systems refuse, and keep their default.
   }
 }
 

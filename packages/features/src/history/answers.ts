@@ -1,6 +1,6 @@
 /** Answers questions about an app's past from one agent's journal. */
-import { setImmediate } from "node:timers/promises";
 import { changeBetween, type History, type HistoryCoverage, type PastMachines } from "@patina/endpoints";
+import { Slices } from "@patina/system";
 import type { HistoryRange } from "./routes.js";
 import type { HistoryJournal } from "./journal.js";
 
@@ -35,9 +35,10 @@ export async function machinesAt(
   app: string,
   atMs: number,
 ): Promise<PastMachines> {
+  const slices = new Slices();
   const present = journal.present(app, MACHINES_MAX + 1);
   const states = new Map(present.map(({ table, id, to }) => [`${table} ${id}`, { id, state: to }]));
-  for (let end = { at: Infinity, seq: Infinity }; ; await setImmediate()) {
+  for (let end = { at: Infinity, seq: Infinity }; ; await slices.next()) {
     const entries = journal.changes(app, atMs + 1, end, UNDONE_PER_STEP);
     for (const { table, id, from } of entries) states.set(`${table} ${id}`, { id, state: from });
     if (entries.length < UNDONE_PER_STEP) break;

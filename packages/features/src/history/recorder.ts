@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { AppError, type ChangedRow, messageOf, type SqlValue, witnessedMsOf } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { decodeKey, SCHEMAS_TABLE_NAME } from "@patina/store";
-import { monotonicMs, systemNow } from "@patina/system";
+import { giveWay, monotonicMs, systemNow } from "@patina/system";
 import { HistoryJournal, type RowName } from "./journal.js";
 import { MachineRows } from "./machine-rows.js";
 
@@ -24,7 +24,10 @@ const GATHER_MS = 50;
 /** A killed agent loses the changes since it saved, and names that time as a gap. */
 const SAVE_EVERY_MS = { changed: 1000, unchanged: 5000 };
 const RETRY_AFTER_MS = 30_000;
-const ROWS_PER_STEP = 500;
+/** About a millisecond of work. */
+const ROWS_PER_STEP = 50;
+/** A question and a stop first record so many waiting rows. */
+const ROWS_AT_ONCE = 500;
 /** With more waiting rows, the recorder notes a gap and compares all rows instead. */
 const QUEUED_MAX = 100_000;
 
@@ -42,6 +45,7 @@ export class Recorder {
   #isPruning = false;
   #failure: string | undefined;
   #timer: NodeJS.Timeout | undefined;
+  #plans = 0;
   #isIdle = false;
 
   constructor(daemon: Daemon, options: RecorderOptions) {
@@ -66,7 +70,7 @@ export class Recorder {
 
   close(): void {
     if (this.#journal !== undefined) this.#step("and save");
-    clearTimeout(this.#timer);
+    this.#dropPlan();
     this.#closeJournal();
   }
 
@@ -82,13 +86,14 @@ export class Recorder {
 
   #step(mustSave?: "and save"): void {
     try {
-      const journal = this.#openJournal();
-      this.#record(journal, this.#queue.splice(0, ROWS_PER_STEP));
+      const [beganMs, journal] = [monotonicMs(), this.#openJournal()];
+      this.#record(journal, this.#queue.splice(0, mustSave === undefined ? ROWS_PER_STEP : ROWS_AT_ONCE));
       if (this.#scan?.next().done === true) this.#endScan();
       if (mustSave !== undefined || this.#isPruning || this.#msUntilSaving(journal) <= 0) this.#save(journal);
       this.#failure = undefined;
       const isBusy = this.#isPruning || this.#isBehind;
-      this.#later(isBusy ? 0 : this.#msUntilSaving(journal));
+      if (isBusy) this.#goOnAfter(monotonicMs() - beganMs);
+      else this.#later(this.#msUntilSaving(journal));
       this.#isIdle = !isBusy;
     } catch (thrown) {
       this.#fail(thrown);
@@ -150,9 +155,20 @@ export class Recorder {
   }
 
   #later(afterMs: number): void {
-    clearTimeout(this.#timer);
+    this.#dropPlan();
     this.#isIdle = false;
     this.#timer = setTimeout(() => this.#step(), afterMs).unref();
+  }
+
+  /** The step is dropped if a question, a failure or the stop has planned otherwise meanwhile. */
+  #goOnAfter(workedMs: number): void {
+    const plan = this.#dropPlan();
+    giveWay(workedMs, () => (plan === this.#plans ? this.#step() : undefined));
+  }
+
+  #dropPlan(): number {
+    clearTimeout(this.#timer);
+    return ++this.#plans;
   }
 
   #record(journal: HistoryJournal, rows: readonly Row[]): void {

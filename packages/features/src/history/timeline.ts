@@ -1,5 +1,4 @@
 /** Puts the timeline together from events, outages and the journal. Manual: ops/guide/operate/events.md. */
-import { setImmediate } from "node:timers/promises";
 import type { PatinaClient } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
@@ -7,6 +6,7 @@ import type { Daemon } from "@patina/daemon";
 import { mergeTimelines, type Timeline, type TimelineEntry } from "@patina/endpoints";
 import { duration } from "@patina/health";
 import { type OutageKind, readOutages } from "@patina/store";
+import { Slices } from "@patina/system";
 import type { GlobalContext } from "../context.js";
 import type { HistoryJournal } from "./journal.js";
 import type { TimelineRange } from "./routes.js";
@@ -73,6 +73,7 @@ export async function changedApps(
   { sinceMs, nowMs, limit }: TimelineRange,
   { max, perStep } = CHANGES_READ,
 ): Promise<Partial<Timeline>> {
+  const slices = new Slices();
   const [bursts, opened] = [new AppBursts(), journal()];
   const { first, last } = opened.sequence;
   const floor = Math.max(first, last - max + 1);
@@ -82,7 +83,7 @@ export async function changedApps(
     const changes = opened.changesOfAll(sinceMs, Math.max(floor, end - perStep + 1), end);
     for (const change of changes) bursts.add(change);
     oldestMs = changes.at(-1)?.at;
-    await setImmediate();
+    await slices.next();
   }
   const unreadMs = floor > first ? oldestMs : undefined;
   const ago = (ms: number): string => `${duration(nowMs - ms)} ago`;

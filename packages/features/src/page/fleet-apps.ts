@@ -2,10 +2,10 @@
  * Finds the fleet's hurt apps when somebody asks. Each region lists its own, and the index tells whether another region serves them.
  * Nothing is written to the index, and no app is followed.
  */
-import { setImmediate } from "node:timers/promises";
 import { API, type GivenAnswer, HURT_APPS_MAX } from "@patina/contract";
 import { type AppPlace, type AppState, appStateOf, AppTally, type HurtApps } from "@patina/health";
 import type { Rib } from "@patina/placement";
+import { Slices } from "@patina/system";
 import { LRUCache } from "lru-cache";
 import type { GlobalContext, RegionRequests } from "../context.js";
 import type { RegionHurtApps } from "./documents.js";
@@ -129,7 +129,8 @@ export class FleetApps {
   }
 
   async *#indexAfter(after: string): AsyncGenerator<readonly string[]> {
-    for (let last: string | undefined = after; last !== undefined; await setImmediate()) {
+    const slices = new Slices();
+    for (let last: string | undefined = after; last !== undefined; await slices.next()) {
       const names = this.#parts.rib.fib.appsAfter(last, APPS_PER_TURN);
       yield names;
       last = names.at(-1);
@@ -225,8 +226,9 @@ export class FleetApps {
 }
 
 async function inTurns(apps: readonly string[], work: (app: string) => void): Promise<void> {
+  const slices = new Slices();
   for (const [at, app] of apps.entries()) {
-    if (at % APPS_PER_TURN === APPS_PER_TURN - 1) await setImmediate();
+    if (at % APPS_PER_TURN === APPS_PER_TURN - 1) await slices.next();
     work(app);
   }
 }

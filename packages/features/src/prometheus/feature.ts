@@ -1,9 +1,9 @@
 /** Lists machines as targets for Prometheus' `http_sd`. Manual: ops/guide/integrate/prometheus.md. */
-import { setImmediate } from "node:timers/promises";
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
+import { Slices } from "@patina/system";
 import { z } from "zod";
 import type { FollowedCatalog, RegionalContext } from "../context.js";
 import { notConfigured } from "../on-demand.js";
@@ -35,6 +35,7 @@ export const prometheus: Feature<RegionalContext, typeof sections> = {
 
 /** Works in steps, so that placements need not wait for 50,000 targets. */
 async function targetsJson({ catalog, source }: FollowedCatalog, query: URLSearchParams): Promise<string> {
+  const slices = new Slices();
   const port = query.has("port") ? Number(query.get("port")) : undefined;
   if (port !== undefined && !(Number.isInteger(port) && port >= 1 && port <= 65_535)) {
     throw new AppError("bad-request", `port=${query.get("port")} is not a number from 1 to 65535`);
@@ -45,7 +46,7 @@ async function targetsJson({ catalog, source }: FollowedCatalog, query: URLSearc
   const [apps, regions, isAll] = [query.getAll("app"), query.getAll("region"), query.get("all") === "true"];
   const texts: string[] = [];
   for (const target of prometheusTargets(catalog, { apps, regions, port, isAll, mayHave: source.mayHave })) {
-    if (texts.push(JSON.stringify(target)) % TARGETS_PER_STEP === 0) await setImmediate();
+    if (texts.push(JSON.stringify(target)) % TARGETS_PER_STEP === 0) await slices.next();
   }
   return `[${texts.join()}]`;
 }

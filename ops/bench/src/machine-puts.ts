@@ -12,12 +12,12 @@ const UNUSED_MS = 3000;
 
 export class MachinePuts {
   readonly #connections = new Agent({ keepAlive: true, maxSockets: CONNECTIONS, timeout: UNUSED_MS });
-  readonly #order: { readonly hostname: string; readonly port: string };
+  readonly #order: { readonly hostname: string; readonly port: string; readonly path: string };
 
   /** `url` is the API of an agent. */
-  constructor(url: string) {
+  constructor(url: string, path = "/v1/tables/machines/rows") {
     const { hostname, port } = new URL(url);
-    this.#order = { hostname, port };
+    this.#order = { hostname, port, path };
   }
 
   /** Resolves once the agent has acknowledged the row. */
@@ -27,7 +27,6 @@ export class MachinePuts {
     const order = {
       ...this.#order,
       method: "PUT",
-      path: "/v1/tables/machines/rows",
       agent: this.#connections,
       headers,
     };

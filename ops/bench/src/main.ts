@@ -8,6 +8,7 @@ import { newSeed } from "@patina/system";
 import { commitNamed, LAST_RELEASE } from "@patina/testkit";
 import { jsonLine, table } from "./report.js";
 import { removeScratch, withScratch } from "./scratch.js";
+import { busySuite } from "./suites/busy/suite.js";
 import { checkpointLargeSuite } from "./suites/checkpoint-large.js";
 import { mergeSuite } from "./suites/merge.js";
 import { openingSuite } from "./suites/opening.js";
@@ -39,6 +40,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["router", acrossTiers],
   ["large-map", largeMapSuite],
   ["resolve", resolveSuite],
+  ["busy", busySuite],
   ["deploy", deploySuite],
   ["view-memory", viewMemorySuite],
   ["checkpoint-large", checkpointLargeSuite],
@@ -60,6 +62,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
 /** These take minutes, so they run only when named. */
 const ONLY_WHEN_NAMED = [
   "resolve",
+  "busy",
   "deploy",
   "view-memory",
   "large-map",
@@ -83,7 +86,7 @@ const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [--beside COMMIT] [-
 
   SUITE     ${[...SUITES.keys()].join(", ")}; when none is named, all but ${ONLY_WHEN_NAMED.join(", ")}
   --quick   small and short: to see that it runs, not to quote from
-  --beside  the commit that beside-release compares with; by default the last release, ${LAST_RELEASE}
+  --beside  the commit that beside-release and busy compare with; by default the last release, ${LAST_RELEASE}
   -o json   a line of JSON for each figure
 
 Every figure is a median over rounds, beside its peer measured in the same rounds; a ratio says how many times as good

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
-import type { Machine } from "@patina/testkit";
+import { type Machine, succeeds, until } from "@patina/testkit";
 import { retry, type Servers } from "./servers.js";
 
 export const CONSUL = "consul";
@@ -11,16 +11,21 @@ export const CONSUL_DOMAIN = "service.consul";
 const IP = "127.0.0.1";
 /** Consul's limit. */
 const OPERATIONS_PER_TRANSACTION = 64;
+const JOINED_WITHIN_MS = 60_000;
 
 export interface Consul {
   readonly pid: number;
   readonly url: string;
   /** `IP:PORT`. */
   readonly dns: string;
+  /** `IP:PORT` at which other agents join. */
+  readonly gossip: string;
 }
 
+type Instance = Pick<Machine, "id" | "app" | "address"> & { readonly worker: Pick<Machine["worker"], "name" | "ip"> };
+
 /** Resolves once each machine is an instance of its app's service, on a node with the name of its worker. */
-export async function startConsul(servers: Servers, dir: string, machines: readonly Machine[]): Promise<Consul> {
+export async function startConsul(servers: Servers, dir: string, machines: readonly Instance[]): Promise<Consul> {
   const port = await freePorts(4);
   const config = {
     server: true,
@@ -44,10 +49,38 @@ export async function startConsul(servers: Servers, dir: string, machines: reado
   for (let at = 0; at < machines.length; at += OPERATIONS_PER_TRANSACTION) {
     await put(`${url}/v1/txn`, machines.slice(at, at + OPERATIONS_PER_TRANSACTION).map(registrationOf));
   }
-  return { pid: must(pid, "a process of Consul"), url, dns: `${IP}:${port + 1}` };
+  return { pid: must(pid, "a process of Consul"), url, dns: `${IP}:${port + 1}`, gossip: `${IP}:${port + 3}` };
 }
 
-function registrationOf({ id, app, worker, address }: Machine): unknown {
+/** The agent that a worker would run, which asks the server. `wrap` may put another program in front of its command. */
+export async function startConsulClient(
+  servers: Servers,
+  dir: string,
+  server: Consul,
+  wrap: (command: readonly string[]) => readonly string[],
+): Promise<Consul> {
+  const port = await freePorts(3);
+  const config = {
+    node_name: `client-${port}`,
+    data_dir: join(dir, `client-${port}`),
+    bind_addr: IP,
+    client_addr: IP,
+    retry_join: [server.gossip],
+    disable_update_check: true,
+    log_level: "err",
+    ports: { http: port, dns: port + 1, serf_lan: port + 2 },
+    limits: { http_max_conns_per_client: 10_000 },
+  };
+  const file = join(dir, `client-${port}.json`);
+  writeFileSync(file, JSON.stringify(config));
+  const [program = "", ...args] = wrap([CONSUL, "agent", "-config-file", file]);
+  const pid = must(servers.spawn(program, args, dir).pid, "a process of Consul");
+  const url = `http://${IP}:${port}`;
+  await until("Consul's client has joined", async () => succeeds(put(`${url}/v1/kv/joined`, true)), JOINED_WITHIN_MS);
+  return { pid, url, dns: `${IP}:${port + 1}`, gossip: `${IP}:${port + 2}` };
+}
+
+function registrationOf({ id, app, worker, address }: Instance): unknown {
   const [host, port] = address.split(":");
   const service = { ID: id, Service: app, Address: host, Port: Number(port) };
   return { Service: { Verb: "set", Node: worker.name, Service: service } };

@@ -8,7 +8,7 @@ export interface SuiteOptions {
   /** An empty directory on the disk to be measured. The caller removes it. */
   readonly dir: string;
   readonly rng: Rng;
-  /** The commit whose programs `beside-release` runs beside today's. */
+  /** The commit whose programs `beside-release` and `busy` run beside today's. */
   readonly beside: string;
 }
 

@@ -30,5 +30,5 @@ export function tryArm64(node, dir) {
   const emulated = (...args) =>
     run("unshare", [...inside, ...args], { env: { QEMU_LD_PREFIX: "/usr/aarch64-linux-gnu" } });
   emulated("ops/cli/bin/patina.js", "tour");
-  say(`ok   the tour under QEMU, on Node ${emulated("-p", "`${process.version} for ${process.arch}`")}`);
+  say(`ok   the tour under QEMU, on Node ${emulated("-p", "process.version + ' for ' + process.arch")}`);
 }

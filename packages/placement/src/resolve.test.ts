@@ -51,7 +51,7 @@ test("an earlier placement is given again only while it is complete, and nothing
   expect(mergeAnswers(plan(world), [b, a], NOW, earlier)).toBe(earlier);
   const others: [Plan, RegionAnswer[]][] = [
     [plan(world), [a, { ...here("b"), machines: [] } as RegionAnswer]],
-    [plan(world), [a, { ...b, out: { w: "drained" } } as RegionAnswer]],
+    [plan(world), [a, { ...b, out: { drained: true } } as RegionAnswer]],
     [plan(world), [a, { ...b, ageMs: 5, isBehind: true } as RegionAnswer]],
     [plan(world), [a, notHere("b")]],
     [plan(world), [a, unreachable("b")]],

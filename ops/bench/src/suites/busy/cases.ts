@@ -27,7 +27,7 @@ export const CASES: readonly Case[] = [
 ];
 
 export const WRITES_A_SECOND = 100;
-export const MACHINES_PER_APP = 10;
+const MACHINES_PER_APP = 10;
 const ASKED_APPS = 200;
 
 export const askedApps = Array.from({ length: ASKED_APPS }, (_, n) => `app-${n}`);

@@ -1,6 +1,6 @@
 /**
  * The time that an agent believes. It is the host's wall clock while that runs evenly and agrees with the other members' clocks. After a
- * jump the agent counts on by its monotonic clock, and asks them: ops/decisions/0059-believe-the-members-time.md.
+ * jump the agent counts on by its monotonic clock, and asks them: ops/guide/inside/replication.md#clocks.
  *
  * Every clock here is kept as its offset from the monotonic clock of this process, so that it stays the same while time passes.
  */

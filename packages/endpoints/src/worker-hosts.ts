@@ -1,6 +1,6 @@
 /**
  * The hosts that have had one worker's name. The name belongs to the oldest of them that is up, and each row to the host that it came from:
- * ops/decisions/0058-a-guess-destroys-nothing.md.
+ * ops/guide/inside/hosts.md#names.
  */
 import type { Orders } from "./worker-orders.js";
 

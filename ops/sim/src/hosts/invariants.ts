@@ -1,4 +1,4 @@
-/** What must hold in every history of hosts, judged by what really runs. `ops/decisions/0088-one-life-cycle-for-hosts.md` has the limits. */
+/** What must hold in every history of hosts, judged by what really runs. `ops/guide/inside/hosts.md` has the limits. */
 import type { HostWorld, SimHost } from "./host-world.js";
 import type { Running } from "./routers.js";
 

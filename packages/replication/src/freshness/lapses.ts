@@ -1,4 +1,4 @@
-/** What members say about leases that have lapsed, and whose lapse their disks do not take. Decision 88 has the rule. */
+/** What members say about leases that have lapsed, and whose lapse their disks do not take. See ops/guide/inside/hosts.md. */
 import type { HeldVersions, NodeId, OriginId } from "@patina/base";
 import { type LapseReport, LAPSES_MAX, type ToldLapse } from "@patina/gossip";
 

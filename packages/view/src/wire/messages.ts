@@ -1,6 +1,6 @@
 /**
  * The messages of a link: from a router to an agent of a region, and from a worker to a router. Each is one line of JSON.
- * `ops/decisions/0046-one-link-and-one-view.md` describes their order, and decision 61 the messages that agents of 0.2.0 lack.
+ * `ops/guide/inside/answers.md#the-link` describes their order, and decision 61 has the reasons.
  */
 import type { DownWorkers, Moves, Out } from "@patina/endpoints";
 import type { InstanceRow, Location, Missing, PlacedRegion, PlacementClass, Spellings } from "@patina/placement";

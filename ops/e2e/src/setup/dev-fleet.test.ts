@@ -7,6 +7,7 @@ import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { API } from "@patina/contract";
 import { digestsOf, isEqual, readFleet, waitUntilConsistent } from "@patina/operator";
+import { freePorts } from "@patina/security/testing";
 import { CHECKOUT, DevFleet, Runbook, type Started, succeeds, Terminal, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { callOf } from "../testing/callers.js";
@@ -48,16 +49,16 @@ test("its agents also serve HTTPS as localhost", async () => {
 
 describe("the guide's examples run as printed", () => {
   /** A terminal in a directory like the user's clone, in which `npm start` runs. */
-  function open(name: string): { page: Runbook; terminal: Terminal } {
+  function open(name: string, more: Record<string, string> = {}): { page: Runbook; terminal: Terminal } {
     const clone = mkdtempSync(join(dir, "clone-"));
     symlinkSync(join(dir, "fleet"), join(clone, ".patina"));
-    symlinkSync(join(CHECKOUT, "regional"), join(clone, "regional"));
+    for (const folder of ["regional", "packages"]) symlinkSync(join(CHECKOUT, folder), join(clone, folder));
     const places = {
       ...Object.fromEntries([7107, 7109, 7111].map((port, i) => [`http://127.0.0.1:${port}`, fleet.api("iad", i)])),
       "http://127.0.0.1:7113": fleet.api("fra", 0),
     };
     const page = new Runbook(`../guide/${name}`, fleet.patina);
-    return { page, terminal: new Terminal(page, clone, places) };
+    return { page, terminal: new Terminal(page, clone, { ...places, ...more }) };
   }
 
   const prints = async (stream: Started, text: string) =>
@@ -77,6 +78,41 @@ describe("the guide's examples run as printed", () => {
     expect(JSON.parse(await terminal.next("curl"))).toMatchObject({ endpoints: [{ id: "demo-1", region: "iad" }] });
     await terminal.next("npx patina checkpoint create");
     expect(await terminal.next("npx patina region restore")).toContain("machines");
+    expect(page.left).toEqual([]);
+  });
+
+  test("the README's lost worker", needs("curl", "pkill", "env"), async () => {
+    const port = await freePorts();
+    const { page, terminal } = open("../../README#Send traffic, and lose a worker", {
+      "PATINA_ADDR=": "env PATINA_ADDR=",
+      "node packages/client/examples/scheduler": `env PATINA_ADDR=${fleet.api("iad", 0)} node packages/client/examples/scheduler`,
+      " 8004": ` ${port}`,
+      ":8004": `:${port}`,
+      ".patina/iad/1/agent.toml": `'^[^ ]*node .*${join(dir, "fleet/iad/1/agent.toml")}'`,
+    });
+    for (const [command, ready] of [
+      ["node", "started 3"],
+      ["PATINA_ADDR", "shop is at"],
+    ] as const) {
+      const program = terminal.follow(command);
+      onTestFinished(async () => program.stop());
+      await prints(program, ready);
+    }
+    const isServed = async () => (await (await fetch(`http://127.0.0.1:${port}/`)).text()).startsWith("shop-");
+    await until("the proxy has the machines", isServed);
+    expect(await terminal.next("curl")).toMatch(/^shop-/);
+    await terminal.next("pkill -STOP");
+    await until(
+      "shop is hurt",
+      async () => (await fleet.patina("apps", "list", "--health", "hurt")).stdout.includes("shop"),
+      SETTLES_WITHIN_MS,
+    );
+    expect(await page.nextFails("status")).toMatch(/shop[^]*iad-1/);
+    expect(await terminal.next("npx patina apps explain")).toContain("its worker's agent does not answer");
+    expect(await isServed()).toBe(true);
+    await terminal.next("pkill -CONT");
+    await client("iad", 0).transact(["DELETE FROM machines WHERE app = 'shop'"]);
+    await until("the fleet is well", async () => (await fleet.patina("status")).status === 0, SETTLES_WITHIN_MS);
     expect(page.left).toEqual([]);
   });
 

@@ -54,7 +54,7 @@ export {
 } from "./ids.js";
 export type { Now } from "./now.js";
 export type { Cut, DoubtfulRow, FencedWrite, Handoff, Ownership, OwnershipConflict } from "./ownership.js";
-export { type Place, placeOf } from "./place.js";
+export { type TextPosition, placeOf } from "./place.js";
 export { printable, printableJson, printableLines, quoted, shortened } from "./printable.js";
 export { APP_CHARS_MAX, appNameProblem, usableApi } from "./published-names.js";
 export { type Range, Ranges } from "./ranges.js";

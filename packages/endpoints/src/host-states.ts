@@ -75,7 +75,7 @@ export type HostState = keyof typeof HOST_STATES;
 export type Presence = Exclude<HostState, "waiting" | "removed">;
 
 /** What the judging agent remembers of another. */
-export interface Recalled {
+export interface AbsenceMemory {
   /** For how long it has not been heard. So a farewell that arrives late gives a dead host no further minute. */
   readonly awayForMs: number;
   /** It was evicted while it was away, and its changes have not arrived since. */
@@ -100,7 +100,7 @@ export function lastWordOf({ state, departure, wasDead }: AgentSeen): AgentSeen[
 }
 
 /** Only the whole region's view can make a silent agent `doubted`. */
-export function presenceOf(agent: AgentSeen, { awayForMs, wasEvicted }: Recalled): Exclude<Presence, "doubted"> {
+export function presenceOf(agent: AgentSeen, { awayForMs, wasEvicted }: AbsenceMemory): Exclude<Presence, "doubted"> {
   const { isEnlisted, departure, awaitedForMs = Infinity } = agent;
   const last = lastWordOf(agent);
   const unlessBehind = <T>(state: T) => (wasEvicted && agent.isBehind === true ? "catching-up" : state);

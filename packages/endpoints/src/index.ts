@@ -67,7 +67,7 @@ export {
   placesOf,
   withTrustedCopies,
 } from "./move-notes.js";
-export { isFailing, type Bar, type Cause, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
+export { isFailing, type Exclusion, type Cause, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
 export {
   RegistrarLeases,
   UnwrittenLapses,
@@ -91,7 +91,7 @@ export {
 export {
   type AbsenceRecord,
   isInTransfer,
-  orderedBar,
+  orderedExclusion,
   type OrderDetails,
   type OrderKind,
   type Orders,

@@ -36,7 +36,7 @@ export interface MoveNote {
 /** By the machine's `id`. */
 export type Moves = Readonly<Record<string, MoveNote>>;
 
-export interface Place {
+export interface LocatedMachine {
   readonly region: string;
   readonly row: MachineRow;
   readonly hosts: DownWorkers | undefined;
@@ -49,7 +49,7 @@ export interface Noted {
 }
 
 /** Every machine of these regions once, in their order. */
-export function placesOf(regions: readonly RegionMachines[]): readonly Place[] {
+export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMachine[] {
   const notes = notesById(regions);
   const places = regions.flatMap(({ region, instances, hosts }) =>
     instances.flatMap((row) => {

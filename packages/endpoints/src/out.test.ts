@@ -12,7 +12,7 @@ const used = (...regions: RegionMachines[]): string[] =>
 
 test.each(["removed", "drained", "shut-down", "evicted", "left", "renamed"] as const)(
   "the only machine of an app is in no list if its worker is %s",
-  (bar) => expect(used(region({ workers: { w: bar } }, true))).toEqual([]),
+  (exclusion) => expect(used(region({ workers: { w: exclusion } }, true))).toEqual([]),
 );
 
 test("a drained region has no endpoints, not even those without a worker", () => {

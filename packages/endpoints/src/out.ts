@@ -2,13 +2,13 @@
 import { hasFailingTag, type MachineRow } from "./labels.js";
 
 /** Facts about a worker. Its machines are in no list, not even as the last resort. */
-export type Bar = "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed";
+export type Exclusion = "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed";
 
 /** What a region says about the machines of one answer. Missing while all is well, and from agents of an earlier release. */
 export interface Out {
   /** The whole region is drained. */
   readonly drained?: true;
-  readonly workers?: Readonly<Record<string, Bar>>;
+  readonly workers?: Readonly<Record<string, Exclusion>>;
   /** Registrars that have fallen silent, as the beginnings of their rows' ids: `WORKER/SOURCE/`, or `k8s/CLUSTER/[NAMESPACE/]` for rows without a worker. */
   readonly registrars?: readonly string[];
   /** By worker, the ids of machines that came from a former host of that name. They are in no list. */
@@ -19,7 +19,7 @@ export interface Out {
   readonly checks?: Readonly<Record<string, string>>;
 }
 
-export type Reason = Bar | "former-host" | "region-drained" | "region-lost" | "worker-down" | "registrar-down";
+export type Reason = Exclusion | "former-host" | "region-drained" | "region-lost" | "worker-down" | "registrar-down";
 
 /** Why a machine that is meant to serve does not pass. */
 export type Cause = Reason | "failed-check" | "invalid-address";

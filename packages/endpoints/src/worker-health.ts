@@ -11,14 +11,14 @@ import {
   stateOf,
   votes,
 } from "./host-states.js";
-import type { Bar } from "./out.js";
+import type { Exclusion } from "./out.js";
 import { type Roll, ROLL_CALL } from "./roll-call.js";
 
 export interface Absence {
   /** How its agent went, as earlier releases are told. */
   readonly state: "dead" | "left";
   /** Undefined while the agent is only silent. */
-  readonly bar: Extract<Bar, "evicted" | "left" | "renamed"> | undefined;
+  readonly exclusion: Extract<Exclusion, "evicted" | "left" | "renamed"> | undefined;
   /** The region has recorded it, so the absence is not only this agent's view. */
   readonly isRecorded: boolean;
   /** The silent agent departed over an hour ago. */
@@ -34,7 +34,7 @@ export interface NodeAbsence extends Pick<Absence, "isRecorded"> {
 export type WorkersDown = ReadonlyMap<string, Absence>;
 
 /** Of several agents with one worker's name, the likeliest to return speaks for it. */
-const LIKELIEST_FIRST: readonly Absence["bar"][] = [undefined, "left", "renamed", "evicted"];
+const LIKELIEST_FIRST: readonly Absence["exclusion"][] = [undefined, "left", "renamed", "evicted"];
 
 const LONG_GONE_MS = 3_600_000;
 /** An agent that is cut off declares its peers dead one after the other, and knows within this time that it has lost most of them. */
@@ -189,16 +189,18 @@ function isRolled({ agent, presence }: Seen, roll: Roll | undefined): boolean {
 }
 
 function absenceOf(agent: AgentSeen, presence: Presence): Absence {
-  if (presence === "catching-up") return { state: "dead", bar: "evicted", isRecorded: true };
+  if (presence === "catching-up") return { state: "dead", exclusion: "evicted", isRecorded: true };
   const state = lastWordOf(agent) === "left" ? "left" : "dead";
-  if (presence === "gone") return { state, bar: agent.isFormerName === true ? "renamed" : "evicted", isRecorded: true };
-  if (presence === "stopped") return { state, bar: "left", isRecorded: true };
+  if (presence === "gone")
+    return { state, exclusion: agent.isFormerName === true ? "renamed" : "evicted", isRecorded: true };
+  if (presence === "stopped") return { state, exclusion: "left", isRecorded: true };
   const isLongGone = (agent.departure?.agoMs ?? 0) > LONG_GONE_MS;
-  return { state, bar: undefined, isRecorded: agent.departure !== undefined, ...(isLongGone && { isLongGone }) };
+  return { state, exclusion: undefined, isRecorded: agent.departure !== undefined, ...(isLongGone && { isLongGone }) };
 }
 
 function isLikelier(one: Absence, other: Absence | undefined): boolean {
   if (other === undefined) return true;
-  if (one.bar === other.bar) return !one.isRecorded || (other.isLongGone === true && one.isLongGone !== true);
-  return LIKELIEST_FIRST.indexOf(one.bar) < LIKELIEST_FIRST.indexOf(other.bar);
+  if (one.exclusion === other.exclusion)
+    return !one.isRecorded || (other.isLongGone === true && one.isLongGone !== true);
+  return LIKELIEST_FIRST.indexOf(one.exclusion) < LIKELIEST_FIRST.indexOf(other.exclusion);
 }

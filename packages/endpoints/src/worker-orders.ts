@@ -1,5 +1,5 @@
 /** What operators and hosts have ordered for a region's workers, and what follows from it. */
-import type { Bar } from "./out.js";
+import type { Exclusion } from "./out.js";
 
 /** Orders for the whole region have this in place of a worker's name. */
 export const WHOLE_REGION = "";
@@ -41,7 +41,7 @@ const TRANSFER_MS_MAX = 3_600_000;
 export type Orders = { readonly [Kind in OrderKind]?: { readonly detail: OrderDetails[Kind]; readonly atMs: number } };
 
 /** `nodes` have the worker's name. A removal does not hold for a new host with that name, which autoscaling may start any day. */
-export function orderedBar(orders: Orders, nodes: readonly string[]): Bar | undefined {
+export function orderedExclusion(orders: Orders, nodes: readonly string[]): Exclusion | undefined {
   const { removal, drain, shutdown } = orders;
   if (removal !== undefined && nodes.every((node) => removedNodes(orders).includes(node))) return "removed";
   if (drain !== undefined) return "drained";

@@ -3,14 +3,14 @@
  * the other, and a list inside an object, such as the `items` of `kubectl get -o json`. Only brackets and quotes are followed here.
  * Each object keeps its own text, for exact numbers and for the file of rejected rows.
  */
-import { AppError, type Place } from "@patina/base";
+import { AppError, type TextPosition } from "@patina/base";
 import { JSON_HINT } from "@patina/system";
 import { LINE_BYTES_MAX } from "./csv-records.js";
 import { atPlace } from "./source.js";
 
 export interface JsonObject {
   readonly bytes: Buffer;
-  readonly place: Place;
+  readonly place: TextPosition;
 }
 
 /** Whether a list in an outermost object holds the rows. `before` are the object's names up to its own. */
@@ -41,7 +41,7 @@ class Cutter {
   #column = 0;
   /** The open object: its start, and its open brackets. */
   #start = 0;
-  #place: Place = { line: 1, column: 1 };
+  #place: TextPosition = { line: 1, column: 1 };
   #depth = 0;
   #state: "outside" | "string" | "escape" = "outside";
   /** Where the latest string began, counted from the object's start. */
@@ -77,7 +77,7 @@ class Cutter {
     if (this.#isInList) throw broken(this.#here, "the file ends inside its list", hint);
   }
 
-  get #here(): Place {
+  get #here(): TextPosition {
     return { line: this.#line, column: Math.max(1, this.#column) };
   }
 
@@ -132,6 +132,6 @@ class Cutter {
 
 const PICK_HINT = "`jq -c '.NAME[]'` picks the rows out of a document of another shape.";
 
-function broken(place: Place, what: string, hint: string): AppError {
+function broken(place: TextPosition, what: string, hint: string): AppError {
   return atPlace(place, new AppError("bad-request", what, { hint }));
 }

@@ -1,7 +1,7 @@
 /** Turns NDJSON lines and the objects of a JSON document into rows of a table. The agent applies the columns' rules to their values. */
 import { isUtf8 } from "node:buffer";
 import { linesOf, parseExactly, stringifyExactly } from "@patina/api";
-import { AppError, type Place, placeOf } from "@patina/base";
+import { AppError, type TextPosition, placeOf } from "@patina/base";
 import { JSON_HINT, jsonMistake, type TextStream } from "@patina/system";
 import { type ColumnNames, type ImportColumn, namedTwice } from "./column-names.js";
 import { LINE_BYTES_MAX, RECORD_BYTES_MAX } from "./csv-records.js";
@@ -69,7 +69,7 @@ class ObjectRows {
   }
 
   /** Empty for a blank line. */
-  rowOf(bytes: Uint8Array, place: Place): Uint8Array {
+  rowOf(bytes: Uint8Array, place: TextPosition): Uint8Array {
     const object = parseObject(bytes, place);
     if (object === undefined) return new Uint8Array(0);
     const values = this.#ofTool(object) ?? this.#ofFields(object);
@@ -130,9 +130,9 @@ class ObjectRows {
 /** Removes the mark that files have at the start of a line after they were joined. */
 const utf8 = new TextDecoder();
 
-function parseObject(bytes: Uint8Array, start: Place): Fields | undefined {
+function parseObject(bytes: Uint8Array, start: TextPosition): Fields | undefined {
   const text = utf8.decode(bytes);
-  const refuse = ({ line, column }: Place, what: string, hint: string): AppError => {
+  const refuse = ({ line, column }: TextPosition, what: string, hint: string): AppError => {
     const place = { line: start.line + line - 1, column: line === 1 ? start.column + column - 1 : column };
     return atPlace(place, new AppError("bad-request", what, { hint }));
   };

@@ -93,7 +93,7 @@ test("without routers, a stopped app has an empty list only if the worker has th
   const listAt = (hasLastWord: boolean, ...more: PlacedRegion[]) => {
     const regions = [region("iad", [{ state: "stopped" }]), ...more];
     const placement = { app: "db", result: "found", complete: false, missing, regions } as const;
-    return callerList({ placement, isBlind: true, hasLastWord }, {}, { rules });
+    return callerList({ placement, hasPartialMap: true, hasLastWord }, {}, { rules });
   };
   expect(listAt(true)).toMatchObject({ endpoints: [], complete: false, isTold: false });
   expect(listAt(false).result).toBe("unknown");

@@ -43,8 +43,8 @@ export interface TooOld {
 export interface Known {
   readonly placement: Omit<Placement, "endpoints">;
   /** The agent's map is not whole, so the app may be in further regions. */
-  readonly isBlind?: boolean;
-  /** A blind worker has a router's last word on the app, or has no routers. So it knows of no further region to wait for. */
+  readonly hasPartialMap?: boolean;
+  /** A worker with a partial map has a router's last word on the app, or has no routers. So it knows of no further region to wait for. */
   readonly hasLastWord?: boolean | undefined;
 }
 
@@ -126,7 +126,7 @@ export function mergeAnswers(plan: Plan, answers: readonly RegionAnswer[], now: 
   const placement = mergeRegions(plan, answers, now);
   if (earlier !== undefined && isUnchanged(earlier, placement)) return earlier;
   return withEndpoints(
-    { placement, isBlind: !plan.complete },
+    { placement, hasPartialMap: !plan.complete },
     { regions: plan.regions },
     { rules: plan.endpointRules },
   );
@@ -228,7 +228,7 @@ function nearestOf(regions: readonly ListedRegion[], { seed, count }: NonNullabl
 
 /** Whether a selected region that may have the app has told nothing: one that the agent can name, or only others. */
 function gapIn(
-  { placement, isBlind }: Known,
+  { placement, hasPartialMap }: Known,
   named: readonly string[] | undefined,
   at: Viewpoint,
 ): "named" | "unnamed" | undefined {
@@ -238,10 +238,10 @@ function gapIn(
   // A region that is merely in doubt makes the list incomplete. If it made it unknown, proxies of the whole fleet would keep drained machines.
   const mayHaveApp = (name: string): boolean => sourceOf(name) === "index" || (name === at.ownRegion && !hasTold(name));
   const missing = placement.missing.map(({ region }) => region);
-  const remembered = isBlind === true ? placement.regions.map(({ region }) => region) : [];
+  const remembered = hasPartialMap === true ? placement.regions.map(({ region }) => region) : [];
   if ([...missing, ...remembered].some((name) => (named?.includes(name) ?? true) && mayHaveApp(name))) return "named";
   // A name in parentheses stands for regions that the agent cannot name.
-  return isBlind === true || missing.some((name) => name.startsWith("(")) ? "unnamed" : undefined;
+  return hasPartialMap === true || missing.some((name) => name.startsWith("(")) ? "unnamed" : undefined;
 }
 
 /** What the list lacks because of the question. With any of these, only a passing machine makes it an answer. */

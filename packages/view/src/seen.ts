@@ -16,7 +16,7 @@ export interface Composed {
   /** A region or a router has not told its first word yet, and may still do so. */
   readonly isPending: boolean;
   /** This agent's map is not whole. */
-  readonly isBlind: boolean;
+  readonly hasPartialMap: boolean;
   /** See `Known.hasLastWord`. */
   readonly hasLastWord?: boolean | undefined;
   /** Only for a name in lower case. */
@@ -57,7 +57,7 @@ export class Seen implements Composed {
   placement: Composed["placement"];
   /** Callers should wait for `View.settled`. */
   readonly isPending: boolean;
-  readonly isBlind: boolean;
+  readonly hasPartialMap: boolean;
   readonly hasLastWord: boolean | undefined;
   readonly names: Spellings | undefined;
   readonly expiresAtMs: number;
@@ -73,7 +73,7 @@ export class Seen implements Composed {
     this.#rules = rules;
     this.placement = composed.placement;
     this.isPending = composed.isPending;
-    this.isBlind = composed.isBlind;
+    this.hasPartialMap = composed.hasPartialMap;
     this.hasLastWord = composed.hasLastWord;
     this.names = composed.names;
     this.expiresAtMs = composed.expiresAtMs;
@@ -118,12 +118,12 @@ export class Seen implements Composed {
     const factsOf = ({
       placement: { complete, result },
       isPending,
-      isBlind,
+      hasPartialMap,
       hasLastWord,
       names,
       expiresAtMs,
     }: Composed): string =>
-      JSON.stringify([complete, result, isPending, isBlind, hasLastWord, names, String(expiresAtMs)]);
+      JSON.stringify([complete, result, isPending, hasPartialMap, hasLastWord, names, String(expiresAtMs)]);
     if (factsOf(this) !== factsOf(later) || patchOf(this.placement, later.placement, columns) !== undefined)
       return false;
     [this.placement, this.#ageMs, this.#currentAtMs] = [later.placement, later.ageMs, undefined];

@@ -138,7 +138,7 @@ test("a removal hides what it has written behind a cut, although no row of the r
   await fleet.seen(worker, "mine", "own");
   await fleet.clock.run(BORROWED_MS);
   expect([listed("mine"), worker.peek("mine", "own").placement.complete]).toEqual(["own", false]);
-  for (const agent of iad) agent.barred = ["self"];
+  for (const agent of iad) agent.excluded = ["self"];
   await fleet.clock.run(2000);
   expect(listed("mine")).toBe("");
 });

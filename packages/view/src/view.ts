@@ -218,7 +218,7 @@ export class View {
   #outdateUnknown(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const entry of this.#all())
-      if (!entry.isKnown || entry.seen?.isBlind === true || entry.seen?.placement.regions.length === 0)
+      if (!entry.isKnown || entry.seen?.hasPartialMap === true || entry.seen?.placement.regions.length === 0)
         entry.outdate(nowMs);
   }
 

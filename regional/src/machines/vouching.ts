@@ -2,12 +2,12 @@
 import type { ChangedRow } from "@patina/base";
 import {
   areAutoRemoved,
-  type Bar,
+  type Exclusion,
   type DownWorkers,
   HOST_STATES,
   type MachineRow,
   NO_WORKER,
-  orderedBar,
+  orderedExclusion,
   type Out,
   type RegistrarState,
   reportIn,
@@ -46,7 +46,7 @@ export class Vouching {
   /** By worker, for those that an answer has named. */
   readonly #registered = new Map<string, Registered>();
   readonly #listeners = new Set<(workers: readonly string[] | undefined) => void>();
-  #barred: readonly string[] | undefined;
+  #excluded: readonly string[] | undefined;
   /** By worker, the sources whose lapse its agent could not write. */
   #unwritten: ReadonlyMap<string, readonly string[]> = new Map();
 
@@ -60,7 +60,7 @@ export class Vouching {
     this.#store = daemon.store;
     this.#workers = workers;
     workers.onChanged((changed) => {
-      this.#barred = undefined;
+      this.#excluded = undefined;
       for (const worker of changed) this.formerHosts.forget(worker);
       this.#tell(changed);
     });
@@ -68,7 +68,7 @@ export class Vouching {
       if (event.kind !== "changed") return;
       const rows = event.rows.filter(({ table }) => table === ORDERS.table || table === this.#store.registrars.table);
       if (event.rows.some(({ table }) => table === ORDERS.table || table === WORKERS_TABLE_NAME))
-        this.#barred = undefined;
+        this.#excluded = undefined;
       const changed = [...new Set([...rows.map(({ key }) => String(key[0])), ...this.#retaken(event.rows)])];
       for (const worker of changed) {
         this.#registered.delete(worker);
@@ -115,15 +115,15 @@ export class Vouching {
   }
 
   /** What an operator or the host itself has ordered. */
-  orderFor(worker: string): Bar | undefined {
-    return orderedBar(this.#store.orders.of(worker), this.#workers.nodesOf(worker));
+  orderFor(worker: string): Exclusion | undefined {
+    return orderedExclusion(this.#store.orders.of(worker), this.#workers.nodesOf(worker));
   }
 
-  /** See `AgentStatus.barred`. */
-  get barred(): readonly string[] {
+  /** See `AgentStatus.excluded`. */
+  get excluded(): readonly string[] {
     const latestMs = (worker: string): number =>
       Math.max(...Object.values(this.#store.orders.of(worker)).map((order) => order?.atMs ?? 0));
-    return (this.#barred ??= [
+    return (this.#excluded ??= [
       ...(this.isRegionDrained ? [WHOLE_REGION] : []),
       ...this.#workers
         .names()
@@ -141,9 +141,9 @@ export class Vouching {
     );
   }
 
-  barOf(worker: string): Bar | undefined {
+  exclusionOf(worker: string): Exclusion | undefined {
     if (this.isAutoRemoved(worker)) return "removed";
-    return this.orderFor(worker) ?? this.#workers.down.get(worker)?.bar;
+    return this.orderFor(worker) ?? this.#workers.down.get(worker)?.exclusion;
   }
 
   /** `columns` name the machines' workers. */
@@ -154,17 +154,19 @@ export class Vouching {
     ];
     const names = new Map(columns.map((column) => [column, namesIn(column)]));
     const all = [...new Set([...names.values()].flat())];
-    const bars = new Map(entriesOf(all, (worker) => this.barOf(worker)));
+    const exclusions = new Map(entriesOf(all, (worker) => this.exclusionOf(worker)));
     // Readers of earlier releases know only `hosts`, so a drained worker is down for them.
     const stateOf = (worker: string): "dead" | "left" | undefined =>
-      this.#workers.down.get(worker)?.state ?? (drained || bars.has(worker) ? "left" : undefined);
+      this.#workers.down.get(worker)?.state ?? (drained || exclusions.has(worker) ? "left" : undefined);
     const hosts = Object.fromEntries(
       [...names].map(([column, workers]) => [column, Object.fromEntries(entriesOf(workers, stateOf))]),
     );
-    const departed = all.filter((worker) => this.#workers.down.get(worker)?.isLongGone === true && !bars.has(worker));
+    const departed = all.filter(
+      (worker) => this.#workers.down.get(worker)?.isLongGone === true && !exclusions.has(worker),
+    );
     const out = {
       ...(drained && { drained }),
-      ...(bars.size > 0 && { workers: Object.fromEntries(bars) }),
+      ...(exclusions.size > 0 && { workers: Object.fromEntries(exclusions) }),
       ...(departed.length > 0 && { departed }),
       ...this.#ofFormerHosts(machines, all),
       ...this.#ofRegistrars(machines, [...all, NO_WORKER]),

@@ -182,7 +182,7 @@ export class Workers {
 
   /** Call it every second. */
   tick(): void {
-    const isAgeing = (it: Absence): boolean => it.bar === undefined && it.isLongGone === undefined;
+    const isAgeing = (it: Absence): boolean => it.exclusion === undefined && it.isLongGone === undefined;
     const isDue = ++this.#ticks % AGEING_TICKS === 0 && [...this.#down.values()].some(isAgeing);
     if (this.#hasNews || this.#health.isWaiting || isDue) this.look();
   }

@@ -167,7 +167,7 @@ export class PlacementFinder {
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#known(app, options, reason);
     const seen = this.#follow(app);
-    const hasLastWord = seen?.isBlind === false || seen?.hasLastWord;
+    const hasLastWord = seen?.hasPartialMap === false || seen?.hasLastWord;
     const missing = [{ region: ALL_OTHERS, reason }];
     return this.#placement(app, regions, { complete: false, missing, hasLastWord }, options);
   }

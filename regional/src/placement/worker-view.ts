@@ -111,7 +111,7 @@ function feedOf({ daemon, detail, workers, vouching }: WorkerViewOptions, parts:
       status: () => ({
         generation,
         lag_ms: 0,
-        barred: vouching.barred,
+        excluded: vouching.excluded,
         ...(daemon.hasSynced ? {} : { behind: true }),
         ...(workers.cutOffSinceMs === undefined ? {} : { unreached: 1 }),
         ...(workers.isWitnessed && { witnessed: true }),

@@ -70,7 +70,7 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
       vouching.isAutoRemoved(worker) &&
       workers.nodesOf(worker).some((node) => absenceOf(store.orders.of(worker), node)?.droppedIn === undefined);
     const isGone = (worker: string): boolean =>
-      !awaitsDrop(worker) && ["evicted", "removed"].includes(vouching.barOf(worker) ?? "");
+      !awaitsDrop(worker) && ["evicted", "removed"].includes(vouching.exclusionOf(worker) ?? "");
     const names = abandoned.among(() => [...workers.down.keys()].filter(isGone));
     return names.length === 0
       ? undefined
@@ -131,7 +131,7 @@ function watchHidden(daemon: HostAgent, workers: Workers, vouching: Vouching, li
   const { members } = daemon.store;
   const hidden = new WithMachines(daemon, vouching);
   const isGuessed = (worker: string): boolean =>
-    vouching.barOf(worker) !== "removed" &&
+    vouching.exclusionOf(worker) !== "removed" &&
     vouching.orderFor(worker) === undefined &&
     workers.nodesOf(worker).every((node) => members.isNodeEvicted(node)) &&
     workers.nodesOf(worker).some((node) => (members.deadBeforeEvictionMs(node) ?? 0) > UNASKED_AFTER_MS);

@@ -28,7 +28,7 @@ export function serveHealth(app: Hono, { daemon, workers, detail, endpointRules 
     isInCharge: () => workers.lifeCycle.isInCharge,
     unwell: () => [
       ...workers.workers.down.keys(),
-      ...[...daemon.store.orders.all().keys()].filter((worker) => workers.vouching.barOf(worker) !== undefined),
+      ...[...daemon.store.orders.all().keys()].filter((worker) => workers.vouching.exclusionOf(worker) !== undefined),
     ],
     apps: async () => appNames(daemon, detail),
   });

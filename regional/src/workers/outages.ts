@@ -12,8 +12,8 @@ export function recordWorkerOutages(daemon: Daemon, { workers, lifeCycle }: Work
 /** An evicted host or a former name is no news. A restart is no outage either, since its worker is not down for a minute. */
 function downIn(daemon: Daemon, workers: Workers): Down[] {
   const { monotonicMs, wallMs } = daemon.now();
-  return [...workers.down].flatMap(([name, { bar, state }]) => {
-    if (bar !== undefined && bar !== "left") return [];
+  return [...workers.down].flatMap(([name, { exclusion, state }]) => {
+    if (exclusion !== undefined && exclusion !== "left") return [];
     const agoMs = workers.agentsOf(name).flatMap(({ node, departure }) => {
       const absence = workers.absenceOf(node);
       // A recorded departure may be older than this process.

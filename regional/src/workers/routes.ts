@@ -184,7 +184,7 @@ function workerState(
     agent: states.length === 0 ? "none" : isRunning ? "running" : away,
     hosts: workers.nodesOf(worker).map((node) => ({ node, state: workers.stateOf(node) })),
     drained: vouching.orderFor(worker) !== undefined || vouching.isAutoRemoved(worker),
-    out: vouching.barOf(worker) ?? (vouching.isRegionDrained ? "region-drained" : isDown ? "down" : null),
+    out: vouching.exclusionOf(worker) ?? (vouching.isRegionDrained ? "region-drained" : isDown ? "down" : null),
     registrars: Object.fromEntries(
       vouching.registrarsOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
     ),

@@ -20,13 +20,13 @@ const URL_LENGTH_MAX = 2000;
 
 const recordSchema = z.object({ store: z.string().max(URL_LENGTH_MAX) });
 
-export interface Mark {
+export interface MoveMarker {
   /** Undefined if the mark is damaged. */
   readonly to: string | undefined;
 }
 
 /** Undefined for a store that has not moved. `listed`: its objects under `sealing/`, if the caller has them. */
-export async function markOf(store: ObjectStore, listed?: readonly StoredObject[]): Promise<Mark | undefined> {
+export async function markOf(store: ObjectStore, listed?: readonly StoredObject[]): Promise<MoveMarker | undefined> {
   const keys = new Set((listed ?? (await store.list(SEALING))).map(({ key }) => key));
   const marks = MARKS.filter((key) => keys.has(key));
   for (const key of marks) {
@@ -45,7 +45,7 @@ export async function markMoved(former: ObjectStore, to: string): Promise<void> 
   }
 }
 
-export function movedError({ url }: Pick<ObjectStore, "url">, { to }: Mark): AppError {
+export function movedError({ url }: Pick<ObjectStore, "url">, { to }: MoveMarker): AppError {
   const where = to === undefined ? "another store" : printable(to);
   return new AppError("object-store-moved", `${url} is marked as moved to ${where}, so its checkpoints may be old`, {
     hint: `If you have moved the fleet, use its present directory with --fleet, and run \`patina fleet move-store\` again or join this host with a new file. If not, somebody else has written the mark: delete ${MARKS.join(" and ")}.`,

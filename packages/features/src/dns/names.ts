@@ -14,9 +14,9 @@ import { appNameProblem } from "@patina/base";
 import { type EndpointRules, readConsulName, WEIGHTS } from "@patina/endpoints";
 import { type CallerList, callerList, type Question } from "@patina/placement";
 import type { Need, Seen, View } from "@patina/view";
-import type { Place } from "./records.js";
+import type { RegionTargets } from "./records.js";
 
-interface RegionPlace extends Place {
+interface RegionPlace extends RegionTargets {
   readonly region: string;
   readonly isPassing: boolean;
 }
@@ -100,7 +100,7 @@ export class Reading {
     // A resolver may ask for a region's name on its way to an app, so that name must not fail while the routers are away.
     if (scope !== undefined && labels.length === 1) return EMPTY;
     // The own region can deny an app by itself, but the whole name may be that of an app elsewhere.
-    if (inScope === ABSENT && this.grounds.some(({ isBlind }) => isBlind)) return UNKNOWN;
+    if (inScope === ABSENT && this.grounds.some(({ hasPartialMap }) => hasPartialMap)) return UNKNOWN;
     return inScope ?? whole;
   }
 

@@ -7,14 +7,14 @@ import { FULL_SRV_WEIGHT, type Weighted } from "./weights.js";
 import { addressType, type Bytes, encodeAddress, encodeName, QUESTION_NAME, record, TYPE, u16 } from "./wire.js";
 import type { Zone } from "./zone.js";
 
-export interface Place {
+export interface RegionTargets {
   readonly machines: readonly (Pick<Endpoint, "host" | "port"> & Weighted)[];
   /** Set if the regions share the traffic. Otherwise a region's place in the list is the priority of its SRV records. */
   readonly seats?: number;
 }
 
 /** By region, the nearest first. */
-export type Places = readonly Place[];
+export type Places = readonly RegionTargets[];
 
 export interface AddressSet {
   readonly byRegion: readonly Rotation<Bytes>[];

@@ -14,7 +14,7 @@ import { displaced } from "../engine/limits.js";
 import { type LiveParams } from "../engine/live-parameters.js";
 import { LiveClient, type RowsChunk } from "./client.js";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
-import { Marks } from "./marks.js";
+import { MarkWaiters } from "./marks.js";
 import {
   errorOf,
   type LiveJoin,
@@ -54,7 +54,7 @@ export class LiveQueriesHost {
   readonly #thread: LiveThread;
   readonly #clientsByQuery = new Map<string, Set<LiveClient>>();
   readonly #changed: ChangedKeys;
-  readonly #marks = new Marks();
+  readonly #marks = new MarkWaiters();
   #markTimer: NodeJS.Timeout | undefined;
   #hasNewSchema = false;
   /** False while the thread is known to have only dormant queries. */

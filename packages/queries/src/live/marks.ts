@@ -6,7 +6,7 @@ import type { LiveClient } from "./client.js";
 
 const MARK = '{"mark":true}\n';
 
-export class Marks {
+export class MarkWaiters {
   /** By query. */
   readonly #owed = new Map<string, { readonly sinceMs: number; readonly clients: Set<LiveClient> }>();
 

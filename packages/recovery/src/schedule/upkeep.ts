@@ -143,9 +143,9 @@ export class Upkeep {
     if (this.#damageAtStart !== undefined) this.#damage = { reason: this.#damageAtStart, base: noted().base };
     this.#damageAtStart = undefined;
     const { objects, cluster, revoked, onRecords } = this.#options;
-    if (await this.#isWhole(noted(), nowMs)) await this.#prove(noted(), nowMs);
+    if (await this.#isWhole(noted(), nowMs)) await this.#testRestore(noted(), nowMs);
     if ((await this.#replace(noted(), nowMs)) && (await this.#isWhole(noted(), nowMs)))
-      await this.#prove(noted(), nowMs);
+      await this.#testRestore(noted(), nowMs);
     const kept = await keepRecords(objects, cluster.name, revoked());
     if (kept.putBack.length + kept.damaged.length > 0) onRecords(kept);
   }
@@ -163,7 +163,7 @@ export class Upkeep {
     // An agent learns of a new base only at its next try, and repeats its note until then.
     const isUnanswered = waiting !== undefined && waiting.triedAtMs > (partsOfId(base ?? "")?.takenAtMs ?? 0);
     const reason = damage ?? (isUnanswered ? waiting.reason : undefined);
-    if (reason !== undefined) this.#blame(reason, base, nowMs);
+    if (reason !== undefined) this.#recordDamage(reason, base, nowMs);
     return reason === undefined;
   }
 
@@ -176,7 +176,7 @@ export class Upkeep {
     return first && `${first.object} is ${first.problem}`;
   }
 
-  #blame(reason: string, base: string | undefined, nowMs: number): void {
+  #recordDamage(reason: string, base: string | undefined, nowMs: number): void {
     const known = this.#damage;
     if (known !== undefined && known.base === base) return;
     if (known !== undefined && nowMs - (known.replacedAtMs ??= nowMs) < FOLLOWED_WITHIN_MS) return;
@@ -184,7 +184,7 @@ export class Upkeep {
   }
 
   /** Runs a test restore if one has failed, if a replacement is not verified yet, or if the newest proof is lost. */
-  async #prove({ newest = "", base, verified }: Noted, nowMs: number): Promise<void> {
+  async #testRestore({ newest = "", base, verified }: Noted, nowMs: number): Promise<void> {
     const { objects, cluster } = this.#options;
     if (this.#damage !== undefined && this.#damage.base === base) return;
     if (this.#damage !== undefined && this.#damage.replacedAtMs === undefined) {
@@ -202,7 +202,7 @@ export class Upkeep {
       this.#damage = undefined;
     } catch (thrown) {
       this.#options.onFailed("drill", thrown);
-      if (isDamage(thrown)) this.#blame(thrown.message, base, nowMs);
+      if (isDamage(thrown)) this.#recordDamage(thrown.message, base, nowMs);
       // A lack of space is found before any data moves, so each check may try again.
       if (asAppError(thrown).code === "disk-full") return;
       // Damage that is new gets its base at once.

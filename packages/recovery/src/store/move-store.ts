@@ -35,15 +35,15 @@ import { type RunningHost, surveyFleet } from "./survey.js";
 const STEP_WITHIN_MS = 60_000;
 const OPEN = { wallMs: () => systemNow().wallMs };
 
-export interface Place {
+export interface StoreAccess {
   readonly url: string;
   readonly ring: KeyRing | undefined;
 }
 
 export interface MoveStore {
   readonly fleet: Fleet;
-  readonly from: Place;
-  readonly to: Place;
+  readonly from: StoreAccess;
+  readonly to: StoreAccess;
   /** Regions that the fleet has had. Their checkpoints move too. */
   readonly retired: readonly string[];
   readonly claimantOf: (cluster: string) => Claimant;
@@ -99,7 +99,7 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
 }
 
 /** Also for hosts that were absent from an earlier run. */
-export async function switchAgents(fleet: Fleet, to: Place): Promise<{ switched: number; left: LeftBehind[] }> {
+export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ switched: number; left: LeftBehind[] }> {
   const { running, silent } = await surveyFleet(fleet);
   const behind = running.filter(({ store }) => store !== undefined && store !== to.url);
   const next = openObjectStore(to.url, OPEN);
@@ -182,7 +182,7 @@ async function refuseSameStore(former: ObjectStore, next: ObjectStore): Promise<
 }
 
 /** Each agent writes an object with its own credentials and the new key, and the command reads it. */
-async function checkAccess(running: readonly RunningHost[], to: Place, target: ObjectStore): Promise<void> {
+async function checkAccess(running: readonly RunningHost[], to: StoreAccess, target: ObjectStore): Promise<void> {
   const errors = await mapLimited(running, async (host) => {
     try {
       const { probe = "" } = await step(host, "check", to);
@@ -217,7 +217,7 @@ async function refuseDamaged({ fleet }: MoveStore, fresh: ObjectStore): Promise<
 async function step(
   { api }: RunningHost,
   name: "check" | "pause" | "switch",
-  { url, ring }: Place,
+  { url, ring }: StoreAccess,
 ): Promise<{ probe?: string | undefined }> {
   const body = { step: name, store: url, ...(ring === undefined ? {} : { key: textOfKeyRing(ring) }) };
   return new PatinaClient(api, { timeoutMs: STEP_WITHIN_MS }).call(API.stepStoreMove, { body });

@@ -2,7 +2,7 @@
 import { isLoopback } from "@patina/system";
 import type { Container, ContainerSettings } from "./container.js";
 
-export interface Place {
+export interface ContainerAddress {
   /** Empty for the worker's. */
   readonly address: string;
   /** 0 for none. */
@@ -11,7 +11,7 @@ export interface Place {
 
 export interface Placed {
   /** Undefined if no other host can connect. */
-  readonly place?: Place;
+  readonly place?: ContainerAddress;
   readonly problem?: string;
 }
 

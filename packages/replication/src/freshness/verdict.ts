@@ -39,7 +39,7 @@ export interface LateMember {
   readonly isStalled: boolean;
 }
 
-export interface Census {
+export interface MemberCounts {
   /** The members that count, with this one. */
   readonly members: number;
   /** For how many members each one that was asked stands. It is 1 if all have streams to each other. */
@@ -48,7 +48,7 @@ export interface Census {
 
 export function verdictOf(
   all: readonly LateMember[],
-  { members, weight }: Census,
+  { members, weight }: MemberCounts,
 ): Omit<Freshness, "stuck" | "isUneven"> {
   const weightOf = (late: readonly LateMember[]): number =>
     late.reduce((sum, { kind }) => sum + (kind === "asked" ? weight : kind === "told" ? 0 : 1), 0);

@@ -34,7 +34,7 @@ import { Origins } from "../log/origins.js";
 import { horizonOf } from "../log/tombstone-collector.js";
 import { UnknownRows } from "../rows/unknown-rows.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
-import { Marks } from "../rows/ownership-marks.js";
+import { OwnershipMarks } from "../rows/ownership-marks.js";
 import { rowsOf } from "../rows/rows.js";
 import { DroppedNames } from "../rows/dropped-names.js";
 import { isErasing } from "../migration/eraser.js";
@@ -127,7 +127,7 @@ export function extractorOf(
   const tables = tablesOf(db, parseSchema(readMeta(db, "schema") ?? ""));
   const rows = rowsOf(db, tables, unknownData);
   const { rows: unknownRows } = unknownData;
-  const reader = new LogReader(db, rows, unknownRows, new Marks(db));
+  const reader = new LogReader(db, rows, unknownRows, new OwnershipMarks(db));
   const dropped = new DroppedNames(readDrops(db));
   const supersededRows = new SupersededRows({
     db,

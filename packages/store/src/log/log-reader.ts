@@ -5,7 +5,7 @@
 import { ByteReader } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { UnknownRows } from "../rows/unknown-rows.js";
-import type { Marks } from "../rows/ownership-marks.js";
+import type { OwnershipMarks } from "../rows/ownership-marks.js";
 import { NAME_BYTES_MAX } from "../sqlite/limits.js";
 import { decodeKey, encodeState, type RowChange } from "../rows/row-codec.js";
 import type { Clock, TableRows } from "../rows/rows.js";
@@ -26,10 +26,10 @@ export class LogReader {
   readonly #db: Database;
   readonly #rows: ReadonlyMap<string, TableRows>;
   readonly #unknownRows: UnknownRows;
-  readonly #marks: Marks;
+  readonly #marks: OwnershipMarks;
   readonly #read: PreparedStatement;
 
-  constructor(db: Database, rows: ReadonlyMap<string, TableRows>, unknownRows: UnknownRows, marks: Marks) {
+  constructor(db: Database, rows: ReadonlyMap<string, TableRows>, unknownRows: UnknownRows, marks: OwnershipMarks) {
     this.#db = db;
     this.#rows = rows;
     this.#unknownRows = unknownRows;

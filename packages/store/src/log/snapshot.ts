@@ -21,7 +21,7 @@ import {
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { GenerationFence } from "./generation-fence.js";
 import type { Origins } from "./origins.js";
-import type { Marks } from "../rows/ownership-marks.js";
+import type { OwnershipMarks } from "../rows/ownership-marks.js";
 import { decodeKey, encodeBody, encodeKey, encodeState, type RowChange } from "../rows/row-codec.js";
 import { type Clock, clockOf, type TableRows, type UnknownData } from "../rows/rows.js";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
@@ -31,7 +31,7 @@ export interface SnapshotParts {
   readonly db: Database;
   readonly rows: ReadonlyMap<string, TableRows>;
   readonly unknownData: UnknownData;
-  readonly marks: Marks;
+  readonly marks: OwnershipMarks;
   readonly origins: Origins;
   readonly fence: GenerationFence;
   readonly schemaSql: string;

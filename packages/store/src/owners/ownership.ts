@@ -21,24 +21,24 @@ import {
 import type { Database } from "@patina/sqlite";
 import { ConflictLog } from "./conflict-log.js";
 import type { Self, StateConflict } from "./resolve.js";
-import { type Mark, Marks } from "../rows/ownership-marks.js";
+import { type OwnershipMark, OwnershipMarks } from "../rows/ownership-marks.js";
 import type { Origins } from "../log/origins.js";
 import type { PendingRow } from "../rows/pending-row.js";
 import { encodeKey, type RowChange } from "../rows/row-codec.js";
 import type { TableRows } from "../rows/rows.js";
 
 /** The row that a conflict is about. */
-export interface Place {
+export interface RowAddress {
   readonly table: string;
   readonly key: readonly SqlValue[];
   readonly keyBytes: Uint8Array;
 }
 
-const NO_MARK: Mark = { cut: undefined, owner: undefined };
+const NO_MARK: OwnershipMark = { cut: undefined, owner: undefined };
 
 export class Owners {
   readonly self: Self;
-  readonly marks: Marks;
+  readonly marks: OwnershipMarks;
   readonly conflictLog: ConflictLog;
   /** Conflicts found where no caller could be told. The next outcome reports them. */
   readonly unreported: OwnershipConflict[] = [];
@@ -48,7 +48,7 @@ export class Owners {
   constructor(db: Database, self: Self, origins: Origins, recordsMax: number) {
     this.#db = db;
     this.self = self;
-    this.marks = new Marks(db);
+    this.marks = new OwnershipMarks(db);
     this.conflictLog = new ConflictLog(db, recordsMax);
     this.#origins = origins;
   }
@@ -100,7 +100,7 @@ export class Owners {
   }
 
   /** Records a conflict between two states of a row, and returns what is new about it for callers to report. */
-  record(db: Database, place: Place, conflict: StateConflict): OwnershipConflict[] {
+  record(db: Database, place: RowAddress, conflict: StateConflict): OwnershipConflict[] {
     const { table, key, keyBytes } = place;
     const { winner, loser, isFenced, isDoubtful } = conflict;
     const { owner } = winner;
@@ -133,7 +133,7 @@ export function ownershipIn(rows: TableRows | undefined, key: readonly SqlValue[
 }
 
 /** Every state carries the cut of its epoch. A tombstone also carries the last owner, since it has no owner column. */
-function withMark(row: PendingRow, mark: Mark | undefined): PendingRow {
+function withMark(row: PendingRow, mark: OwnershipMark | undefined): PendingRow {
   const owner = row.state === undefined ? row.ownerBefore : undefined;
   return owner === undefined && mark?.cut === undefined ? row : { ...row, mark: { cut: mark?.cut, owner } };
 }

@@ -1,5 +1,5 @@
 /**
- * Marks: what a row's state carries beside its values. That is the cut of its epoch (see `owners/resolve.ts`) and, for
+ * Ownership marks: what a row's state carries beside its values. That is the cut of its epoch (see `owners/resolve.ts`) and, for
  * a deleted row, the last owner. A mark lasts as long as its epoch and is sent with every state. The row's hash leaves
  * it out, since a state always has the same mark.
  */
@@ -7,7 +7,7 @@ import type { Cut, Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
-export interface Mark {
+export interface OwnershipMark {
   readonly cut: Cut | undefined;
   /** Set for tombstones only, since a live row has an owner column. */
   readonly owner: string | undefined;
@@ -26,7 +26,7 @@ interface Stored {
   readonly version: bigint | null;
 }
 
-export class Marks {
+export class OwnershipMarks {
   /** Tables that may have marks. Tables without owners have none, so their rows need no look-up. */
   readonly #tables: Set<string>;
 
@@ -35,7 +35,7 @@ export class Marks {
   }
 
   /** The mark of the row's state in this epoch. */
-  read(db: Database, table: string, key: Uint8Array, epoch: number): Mark | undefined {
+  read(db: Database, table: string, key: Uint8Array, epoch: number): OwnershipMark | undefined {
     if (!this.#tables.has(table)) return undefined;
     const row = READ.on(db).safeIntegers(true).get(table, key, epoch) as Stored | undefined;
     if (row === undefined) return undefined;
@@ -45,7 +45,7 @@ export class Marks {
   }
 
   /** Stores the mark of a row's new state. */
-  put(db: Database, table: string, key: Uint8Array, epoch: number, { cut, owner }: Mark): void {
+  put(db: Database, table: string, key: Uint8Array, epoch: number, { cut, owner }: OwnershipMark): void {
     if (cut === undefined && owner === undefined) {
       if (this.#tables.has(table)) DROP.on(db).run(table, key);
       return;

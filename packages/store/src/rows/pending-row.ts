@@ -6,7 +6,7 @@ import type { ChangedRow, Hlc, OriginId, SqlValue } from "@patina/base";
 import { isSameValue } from "../tables/affinity.js";
 import type { UnknownColumn } from "./unknown-columns.js";
 import type { Table } from "../tables/layout.js";
-import type { Mark } from "./ownership-marks.js";
+import type { OwnershipMark } from "./ownership-marks.js";
 import { rowHash } from "./row-codec.js";
 import type { HashedClock, StoredRow, TableRows } from "./rows.js";
 
@@ -25,7 +25,7 @@ export interface PendingRow {
   readonly ownerBefore: string | undefined;
   readonly epoch: number;
   /** Set by the ownership rules, like `epoch` and `beginsEpoch`. */
-  readonly mark?: Mark;
+  readonly mark?: OwnershipMark;
   readonly beginsEpoch?: true;
   /** The worker takes the row over from its owner. */
   readonly isClaim?: true;

@@ -1,9 +1,9 @@
 /** Reads JSON that people write. Errors have a line and a reason, and quote no value, since the file may hold keys. */
-import { AppError, type ErrorCode, type Place, placeOf, quoted } from "@patina/base";
+import { AppError, type ErrorCode, type TextPosition, placeOf, quoted } from "@patina/base";
 import { printParseErrorCode, visit } from "jsonc-parser";
 import { inFile, readTextFile, type TextOptions } from "./text-file.js";
 
-export interface JsonMistake extends Place {
+export interface JsonMistake extends TextPosition {
   readonly reason: string;
 }
 

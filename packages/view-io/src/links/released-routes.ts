@@ -76,12 +76,12 @@ export function polledRouter(api: string): PolledAgent<FleetPart> {
     async read(app, { without }) {
       const { regions, missing, complete } = await client.call(API.getPlacement, { path: { app } });
       const isOther = ({ region }: { readonly region: string }): boolean => region !== without;
-      const isBlind = !complete && missing.length === 0 && regions.every(({ leftOut }) => leftOut === undefined);
+      const hasPartialMap = !complete && missing.length === 0 && regions.every(({ leftOut }) => leftOut === undefined);
       return {
         part: {
           regions: regions.filter(isOther),
           missing: missing.filter(isOther),
-          ...(isBlind ? { blind: true } : {}),
+          ...(hasPartialMap ? { blind: true } : {}),
         },
       };
     },

@@ -178,11 +178,11 @@ export class Watches {
     if (!this.#all.has(watched)) return;
     const { view, rules, ownRegion } = this.#options;
     try {
-      const { placement, isPending, isBlind, hasLastWord, madeMs } = view.peek(watched.watch.app);
+      const { placement, isPending, hasPartialMap, hasLastWord, madeMs } = view.peek(watched.watch.app);
       if (isPending) return;
       const regions = placement.regions.map((region) => aged(region, monotonicMs() - madeMs));
       watched.watch.update(
-        { placement: { ...placement, regions }, isBlind, hasLastWord },
+        { placement: { ...placement, regions }, hasPartialMap, hasLastWord },
         { rules, ownRegion, places: view.regions },
       );
       this.#trim(watched);

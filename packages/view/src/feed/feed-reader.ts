@@ -18,7 +18,7 @@ const LATE_MAX = 32;
 /** An answer is one line, which nothing can pass. Apps beyond these limits are owed, and come as followed apps. */
 const INLINE_MAX = { machines: 1000, appChars: 64 << 10, chars: 1 << 20 };
 /** A reader of 0.2.0 has no other way to them, and gets a failure. */
-const RELEASED_INLINE_MAX = { machines: Infinity, appChars: Infinity, chars: 24 << 20 };
+const LEGACY_INLINE_MAX = { machines: Infinity, appChars: Infinity, chars: 24 << 20 };
 
 export class FeedReader {
   readonly #parts: ReaderParts;
@@ -31,7 +31,7 @@ export class FeedReader {
   /** For short records and for rows. They are fixed by the first app. */
   #wishes: readonly [Wish, Wish] | undefined;
   #regions: readonly KnownPlace[] | undefined;
-  #barred: readonly string[] | undefined;
+  #excluded: readonly string[] | undefined;
   #isClosed = false;
 
   constructor(parts: ReaderParts) {
@@ -80,10 +80,10 @@ export class FeedReader {
   }
 
   #wishOf(wantsRows: boolean): Wish {
-    const [without, only, isReleased] = [this.#without, this.#only, this.#columns === undefined];
+    const [without, only, isLegacy] = [this.#without, this.#only, this.#columns === undefined];
     const wish = (columns: Columns | undefined): Wish => {
-      const key = JSON.stringify([without, only, isReleased, columns && [...columns]]);
-      return { key, without, only, columns, isReleased };
+      const key = JSON.stringify([without, only, isLegacy, columns && [...columns]]);
+      return { key, without, only, columns, isLegacy };
     };
     this.#wishes ??= [wish(this.#columns), wish(undefined)];
     return this.#wishes[wantsRows ? 1 : 0];
@@ -115,7 +115,7 @@ export class FeedReader {
     if (this.#isClosed || this.#parts.output.isFull()) return;
     const { source } = this.#parts.options;
     const { replies, owed } = this.#repliesTo(apps);
-    const { lag_ms: lagMs, late, barred, ...status } = source.status(this.#wishOf(true));
+    const { lag_ms: lagMs, late, excluded, ...status } = source.status(this.#wishOf(true));
     // A reader of 0.2.0 knows only one lag.
     const others =
       this.#columns === undefined ? [status.stale_ms ?? 0, ...(status.slow ?? []).map(([, ms]) => ms)] : [];
@@ -125,18 +125,18 @@ export class FeedReader {
       ...status,
       ...this.#lags(lagMs + Math.max(0, ...others), late),
       ...(regions !== this.#regions && { regions }),
-      ...(barred !== this.#barred && { barred }),
+      ...(excluded !== this.#excluded && { excluded }),
       ...(recent === true && { recent: this.#parts.recent.apps() }),
       ...(owed.length > 0 && { owed }),
       ...more,
     });
-    [this.#regions, this.#barred] = [regions, barred];
+    [this.#regions, this.#excluded] = [regions, excluded];
     this.#outbox.send(replies.length === 0 ? head : `${head.slice(0, -1)},"apps":[${replies.join()}]}`);
   }
 
   #repliesTo(apps: readonly string[]): { readonly replies: string[]; readonly owed: string[] } {
     const wish = this.#wishOf(true);
-    const most = wish.isReleased ? RELEASED_INLINE_MAX : INLINE_MAX;
+    const most = wish.isLegacy ? LEGACY_INLINE_MAX : INLINE_MAX;
     const [replies, owed]: [string[], string[]] = [[], []];
     let chars = 0;
     for (const app of apps) {
@@ -145,8 +145,7 @@ export class FeedReader {
       const text = state === "unfollowed" && chars < most.chars ? this.#inline(app, wish, most.machines) : undefined;
       chars += text?.length ?? 0;
       if (text !== undefined && text.length <= most.appChars) replies.push(text);
-      else if (wish.isReleased)
-        replies.push(JSON.stringify({ app, failure: "its state is not ready for this answer" }));
+      else if (wish.isLegacy) replies.push(JSON.stringify({ app, failure: "its state is not ready for this answer" }));
       else owed.push(app);
     }
     return { replies, owed };

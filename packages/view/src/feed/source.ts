@@ -13,14 +13,14 @@ export interface Wish {
   /** Undefined for whole rows. */
   readonly columns: Columns | undefined;
   /** A reader of 0.2.0, which takes only whole states, each in one line. */
-  readonly isReleased: boolean;
+  readonly isLegacy: boolean;
 }
 
 /** The data of an agent. */
 export interface FeedSource {
   /** Undefined while the agent waits for the app itself. Rows that have not changed should be the same objects as before. */
   replyOf(app: string, wish: Wish): AppReply<AnyPart> | undefined;
-  /** Its `barred` is the same object until that changes. */
+  /** Its `excluded` is the same object until that changes. */
   status(wish: Wish): Omit<AgentStatus, "regions">;
   /** At a router: the same object until the regions change. */
   regions?(): readonly KnownPlace[];

@@ -1,7 +1,7 @@
 /** One app in one form, for all readers that want it so. It is read once for each change, and each text is made once. */
 import { messageOf } from "@patina/base";
 import type { AnyPart, AppReply, PartPatch } from "../wire/messages.js";
-import { hasAge, machineCount, releasedPart, shortPart } from "../wire/parts.js";
+import { hasAge, machineCount, legacyPart, shortPart } from "../wire/parts.js";
 import { patchOf } from "../wire/patch.js";
 import type { FeedOptions, Wish } from "./source.js";
 
@@ -116,7 +116,7 @@ export class Topic<Reader> {
     // The new rows replace the equal old ones, so that the next comparison finds the same objects.
     if (before !== undefined && isSame) return void (before.reply = reply);
     const least = BASE_MACHINES_MIN[this.followers > 0 ? "followed" : "listed"];
-    const isBase = !this.wish.isReleased && part !== undefined && machineCount(part) >= least;
+    const isBase = !this.wish.isLegacy && part !== undefined && machineCount(part) >= least;
     this.#begin({ reply, isBase });
     if (before?.isBase === true && isBase) this.#patches = new WeakMap([[before, this.#textOf({ patch })]]);
   }
@@ -161,14 +161,14 @@ export class Topic<Reader> {
 
   #textOf(fields: { readonly patch: PartPatch | undefined } | { readonly part: AnyPart | undefined }): Text {
     const line = JSON.stringify({ app: this.app, ...fields });
-    if (line.length <= PIECE_CHARS || this.wish.isReleased) return line;
+    if (line.length <= PIECE_CHARS || this.wish.isLegacy) return line;
     return Array.from({ length: Math.ceil(line.length / PIECE_CHARS) }, (_, n) =>
       JSON.stringify({ piece: this.app, text: line.slice(n * PIECE_CHARS, (n + 1) * PIECE_CHARS) }),
     );
   }
 }
 
-export function formOf(part: AnyPart, { columns, isReleased }: Wish): AnyPart {
-  if (isReleased) return releasedPart(part);
+export function formOf(part: AnyPart, { columns, isLegacy }: Wish): AnyPart {
+  if (isLegacy) return legacyPart(part);
   return columns === undefined ? part : shortPart(part, columns);
 }

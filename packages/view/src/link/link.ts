@@ -97,9 +97,9 @@ export class Link<Part> {
     return this.#failure === undefined && primary?.isBehind === false && !primary.isStale && primary.unreached === 0;
   }
 
-  /** See `AgentStatus.barred`. Undefined while no agent has told. */
-  get barred(): readonly string[] | undefined {
-    return this.#primary?.barred;
+  /** See `AgentStatus.excluded`. Undefined while no agent has told. */
+  get excluded(): readonly string[] | undefined {
+    return this.#primary?.excluded;
   }
 
   /** Undefined before the first answer. */

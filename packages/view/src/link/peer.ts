@@ -32,7 +32,7 @@ export class Peer<Part> {
   isWitnessed = false;
   isStale = false;
   isUneven = false;
-  barred: readonly string[] | undefined;
+  excluded: readonly string[] | undefined;
   /** Its cluster no longer names it. */
   isUnlisted = false;
   /** Since when it has had `flaws`. */
@@ -112,11 +112,11 @@ export class Peer<Part> {
   }
 
   noteStatus(
-    { behind, unreached = 0, stale_ms: staleMs, uneven, barred, witnessed }: AgentStatus,
+    { behind, unreached = 0, stale_ms: staleMs, uneven, excluded, witnessed }: AgentStatus,
     nowMs: number,
   ): void {
     [this.isBehind, this.isStale, this.isUneven] = [behind === true, staleMs !== undefined, uneven === true];
-    [this.unreached, this.barred] = [unreached, barred ?? this.barred];
+    [this.unreached, this.excluded] = [unreached, excluded ?? this.excluded];
     this.isWitnessed = witnessed === true;
     this.flawedSinceMs = this.flaws === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
     // An agent with flaws goes to the end of the order, so that the next comparison is with another one.

@@ -5,12 +5,12 @@ import type { Mirror } from "./mirror.js";
 import type { Peer } from "./peer.js";
 
 export type Told<Part> =
-  /** `isOwed`: the agent works, but the app's latest state is still on its way. */
+  /** `isUnsent`: the agent works, but the app's latest state is still on its way. */
   | {
       readonly api: string;
       readonly reply: AppReply<Part> | undefined;
       readonly waited: boolean | undefined;
-      readonly isOwed: boolean;
+      readonly isUnsent: boolean;
       /** How stale that agent's copy is, and when the reply arrived if that was before the answer. */
       readonly staleMs: number;
       readonly arrivedMs?: number | undefined;
@@ -64,9 +64,9 @@ export function toldBy<Part>(api: string, answer: Answer<Part>, mirror: Mirror<P
     return held.failure === undefined && held.part ? { app, part: held.part } : { app, failure: held.failure ?? "" };
   };
   return (app: string | undefined): Told<Part> => {
-    if (app === undefined) return { api, reply: undefined, waited, isOwed: false, staleMs };
+    if (app === undefined) return { api, reply: undefined, waited, isUnsent: false, staleMs };
     const reply = owed.includes(app) ? undefined : replyOf(app);
     const arrivedMs = sent.has(app) ? undefined : mirror?.get(app)?.atMs;
-    return { api, reply, waited, isOwed: reply === undefined, staleMs, arrivedMs };
+    return { api, reply, waited, isUnsent: reply === undefined, staleMs, arrivedMs };
   };
 }

@@ -33,7 +33,7 @@ export function relayedStatus(link: RegionLink | undefined, nowMs: number): Retu
       .lateApps()
       .flatMap(([app, atMs]) => (Number.isFinite(atMs) ? [[app, nowMs - atMs] as const] : [])),
     relays: true,
-    barred: link.barred,
+    excluded: link.excluded,
     ...(!link.isCurrent && { unreached: 1 }),
     ...(staleMs > 0 && { stale_ms: staleMs }),
   };

@@ -44,8 +44,8 @@ export interface ResolverOptions {
 }
 
 /** A large state does not fit into an answer. The question is repeated until that state has arrived, for at most this long. */
-const OWED_WAIT_MS = 1500;
-const OWED_AGAIN_MS = 50;
+const UNSENT_WAIT_MS = 1500;
+const UNSENT_AGAIN_MS = 50;
 
 export class Resolver {
   readonly #options: ResolverOptions;
@@ -139,10 +139,10 @@ export class Resolver {
     links.to(ask.region).ask(
       plan.app,
       (told) => {
-        const isOwed = told.api !== undefined && told.isOwed;
-        if (isOwed && clock.monotonicMs() - beganMs < OWED_WAIT_MS && links.find(ask.region) !== undefined)
-          return void clock.after(OWED_AGAIN_MS, () => this.#ask(plan, ask, take, beganMs));
-        const { part, failure = isOwed ? "its machines are still on their way" : "its agent sent no state" } =
+        const isUnsent = told.api !== undefined && told.isUnsent;
+        if (isUnsent && clock.monotonicMs() - beganMs < UNSENT_WAIT_MS && links.find(ask.region) !== undefined)
+          return void clock.after(UNSENT_AGAIN_MS, () => this.#ask(plan, ask, take, beganMs));
+        const { part, failure = isUnsent ? "its machines are still on their way" : "its agent sent no state" } =
           told.api === undefined ? { part: undefined, ...told } : (told.reply ?? {});
         const nowMs = clock.monotonicMs();
         const { waited, staleMs = 0, arrivedMs = nowMs } = told.api === undefined ? {} : told;

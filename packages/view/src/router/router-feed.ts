@@ -60,13 +60,13 @@ export class RouterFeed implements FeedSource {
   replyOf(app: string, wish: Wish): AppReply<AnyPart> | undefined {
     const { clock, links, view } = this.#options;
     // The view tells of the next change only once it has been asked, so a relay has to ask it too.
-    const { placement, isPending, isBlind, names, madeMs } = view.peek(app, this.#needOf(wish));
+    const { placement, isPending, hasPartialMap, names, madeMs } = view.peek(app, this.#needOf(wish));
     if (wish.only !== undefined) return relayedReply(links.find(wish.only), app, clock.monotonicMs());
     if (isPending) return undefined;
     const isOther = ({ region }: { readonly region: string }): boolean => region !== wish.without;
     const sinceMs = clock.monotonicMs() - madeMs;
     const regions = placement.regions.filter(isOther).map((region) => aged(region, sinceMs));
-    const more = { ...(isBlind ? { blind: true as const } : {}), ...(names === undefined ? {} : { names }) };
+    const more = { ...(hasPartialMap ? { blind: true as const } : {}), ...(names === undefined ? {} : { names }) };
     return { app, part: { regions, missing: placement.missing.filter(isOther), ...more } };
   }
 

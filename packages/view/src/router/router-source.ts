@@ -165,7 +165,7 @@ export class RouterSource implements ViewSource {
     return {
       placement,
       isPending: heard.awaited.size > 0,
-      isBlind: !plan.complete,
+      hasPartialMap: !plan.complete,
       names: links.view.fib.names.spellingsOf(app),
       expiresAtMs: heard.expiresAtMs,
       ageMs: ageAt(placement.regions, now.monotonicMs, heard.liveAges),

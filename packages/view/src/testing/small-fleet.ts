@@ -70,7 +70,7 @@ export interface RegionAgent extends Served {
   isWitnessed?: boolean;
   staleSinceMs?: number | undefined;
   isUneven?: boolean;
-  barred?: readonly string[];
+  excluded?: readonly string[];
 }
 
 const ONE_WAY_MS = 5;
@@ -108,7 +108,7 @@ export class SmallFleet {
         status: () => ({
           generation: agent.generation,
           lag_ms: 0,
-          barred: agent.barred,
+          excluded: agent.excluded,
           ...(agent.isBehind ? { behind: true as const } : {}),
           ...(agent.isCutOff === true ? { unreached: 1 } : {}),
           ...(agent.isWitnessed === true ? { witnessed: true as const } : {}),

@@ -93,7 +93,7 @@ export class AppWatch {
     const { regions, missing, result, complete } = known.placement;
     const before = { regions: this.#regions, isUnknown: this.#unknown !== undefined, listed: this.#listed };
     const changed = regions.filter((placed) => !isSame(before.regions.get(placed.region), placed));
-    const sight = [known.isBlind, known.hasLastWord];
+    const sight = [known.hasPartialMap, known.hasLastWord];
     const grounds = [[regions, missing].map(namesOf), result, complete, sight, at.places && [...at.places]];
     const isAsBefore = changed.length === 0 && isEqual(grounds, this.#grounds);
     const list = isAsBefore ? undefined : callerList(known, this.#question, at);

@@ -87,7 +87,7 @@ export interface AgentStatus {
    * From a worker and a relay, whenever they have changed: the workers that were drained or removed last, and an empty name for a drained region.
    * A removal deletes its worker's rows, so no app's state could tell that worker.
    */
-  readonly barred?: readonly string[] | undefined;
+  readonly excluded?: readonly string[] | undefined;
   /** From a router, whenever they have changed. */
   readonly regions?: readonly KnownPlace[];
 }

@@ -58,7 +58,7 @@ export function shortPart(part: AnyPart, columns: Columns): AnyPart {
 }
 
 /** Readers of 0.2.0 do not know `shortened`. A machine that is left out is the only way to tell them that an app is incomplete. */
-export function releasedPart(part: AnyPart): AnyPart {
+export function legacyPart(part: AnyPart): AnyPart {
   if (!("regions" in part)) return part.shortened === true ? { left_out: 1, ...part } : part;
   return { ...part, regions: part.regions.map((it) => (it.shortened === true ? { leftOut: 1, ...it } : it)) };
 }

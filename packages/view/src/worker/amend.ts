@@ -40,12 +40,12 @@ function withOwnWrites(told: RegionPart, { worker, own, rules, hasWritten }: Kno
   return { ...told, class: own.class === "serving" ? own.class : told.class, machines };
 }
 
-/** A bar in `out` still hides the machines. So does what the worker has said about itself and its registrars behind the cut. */
+/** An exclusion in `out` still hides the machines. So does what the worker has said about itself and its registrars behind the cut. */
 function withOwnWorker(told: RegionPart, { worker, own }: Knowledge): RegionPart {
   const { hosts = {}, out = {} } = told;
   if (worker === undefined || !Object.values(hosts).some((down) => Object.hasOwn(down, worker))) return told;
-  const isBarred = (part: RegionPart | undefined): boolean => Object.hasOwn(part?.out?.workers ?? {}, worker);
-  if (out.drained === true || isBarred(told) || isBarred(own)) return told;
+  const isExcluded = (part: RegionPart | undefined): boolean => Object.hasOwn(part?.out?.workers ?? {}, worker);
+  if (out.drained === true || isExcluded(told) || isExcluded(own)) return told;
   const others = Object.entries(hosts).map(([column, down]) => {
     return [column, Object.fromEntries(Object.entries(down).filter(([name]) => name !== worker))] as const;
   });

@@ -51,7 +51,7 @@ export class BorrowedRegion {
   #link: RegionLink | undefined;
   #cancelLook: Cancel | undefined;
   /** The region has drained or removed this worker, which then has nothing to add. */
-  #isBarred = false;
+  #isExcluded = false;
   #isClosed = false;
 
   constructor(options: BorrowedRegionOptions) {
@@ -104,7 +104,7 @@ export class BorrowedRegion {
     const { age_ms: lateMs } = held.part;
     const told = lateMs === undefined ? held.part : { ...held.part, age_ms: Math.ceil(lateMs + nowMs - held.atMs) };
     const hasWritten = (id: string): boolean => own.hasWritten?.(app, id) === true;
-    const part = this.#isBarred ? told : amended(told, { worker: own.worker, rules, own: ownPart, hasWritten });
+    const part = this.#isExcluded ? told : amended(told, { worker: own.worker, rules, own: ownPart, hasWritten });
     const keptMs = standing === "kept" ? this.#ageMs(app, nowMs) : 0;
     const staleMs = Math.max(keptMs, part === told ? 0 : this.#staleMs);
     return { part, staleMs, ageMs: regionAgeOf(link.mirror, held, own.name) };
@@ -132,10 +132,10 @@ export class BorrowedRegion {
     } else if (staleMs >= viewConfig.borrowAfterMs) this.#link ??= this.#open();
     // While no router is current, the link only asks. So the halves of a region cost a router no app.
     if (this.#link?.isCurrent === true) for (const app of this.#holders.keys()) this.#link.follow(app, true);
-    const [wasBarred, barred] = [this.#isBarred, this.#link === undefined ? [] : this.#link.barred];
-    this.#isBarred = barred?.some((name) => name === own.worker || name === WHOLE_REGION) ?? wasBarred;
+    const [wasExcluded, excluded] = [this.#isExcluded, this.#link === undefined ? [] : this.#link.excluded];
+    this.#isExcluded = excluded?.some((name) => name === own.worker || name === WHOLE_REGION) ?? wasExcluded;
     for (const app of this.#link?.mirror.apps() ?? this.#standings.keys())
-      if (this.#judge(app) || this.#isBarred !== wasBarred) this.#tell(app);
+      if (this.#judge(app) || this.#isExcluded !== wasExcluded) this.#tell(app);
   }
 
   #open(): RegionLink {

@@ -190,7 +190,7 @@ export class WorkerSource implements ViewSource {
     return {
       placement,
       isPending: isPending || far.isPending === true,
-      isBlind: far.isWhole !== true,
+      hasPartialMap: far.isWhole !== true,
       hasLastWord: far.hasLastWord,
       names: joinSpellings(own.spellingsOf(app), held?.part?.names),
       expiresAtMs: Math.min(far.expiresAtMs, ownUntilMs),

@@ -3,6 +3,7 @@
  * list proves that the tests can fail.
  */
 import { PLANTED_BAD_ITEMS } from "./planted-bad-items.mjs";
+import { PLANTED_BUSY } from "./planted-busy.mjs";
 import { PLANTED_CHECKPOINTS } from "./planted-checkpoints.mjs";
 import { PLANTED_ADMISSION } from "./planted-admission.mjs";
 import { PLANTED_CLOCKS } from "./planted-clocks.mjs";
@@ -24,6 +25,7 @@ const OWNERS = `${STORE}/owners/owners.test.ts`;
 const SCHEMAS = `${STORE}/migration/schema-replication.test.ts`;
 
 export const PLANTED = [
+  ...PLANTED_BUSY,
   ...PLANTED_ROUTER,
   ...PLANTED_TIERS,
   ...PLANTED_VIEW,

@@ -68,12 +68,12 @@ function unpin(): void {
  * used again from its start: such a commit is synced in 0.17 ms on the reference host, and in 0.28 ms when the file has to grow.
  */
 function startOver(of: Database, truncates: boolean): void {
+  const rewriteHeader = (): unknown =>
+    of.pragma(`user_version = ${Number(of.pragma("user_version", { simple: true }))}`);
   of.pragma(`busy_timeout = ${TURN_WAIT_MS}`);
   try {
     checkpoint(of, truncates ? "TRUNCATE" : "RESTART");
-    of.transaction(() =>
-      of.pragma(`user_version = ${Number(of.pragma("user_version", { simple: true }))}`),
-    ).immediate();
+    of.transaction(rewriteHeader).immediate();
   } finally {
     of.pragma("busy_timeout = 0");
   }

@@ -53,7 +53,7 @@ const LIMITS = {
   "the write-ahead log during a long read": bytes(defaultStoreLimits.walBytesMax),
   "wait for a restarted agent's data check": seconds(defaultAgentConfig.aloneAfterMs),
   "changes that one agent pushes": `${bytes(defaultAgentConfig.gossip.originBytesPerSecond)}/s`,
-  "rows that an agent looks up for one answer to a member": count(defaultAgentConfig.gossip.repairLookupsMax),
+  "rows that an agent reads for a member in one step": count(defaultAgentConfig.gossip.repairLookupsMax),
   "deletions that every member knows": count(defaultStoreLimits.deletionsKeptMax),
   "changes in quarantine": bytes(defaultStoreLimits.quarantineBytesMax),
   "events of a cluster": count(EVENTS_MAX),

@@ -28,10 +28,12 @@ export interface GossipConfig {
   readonly wantVersionsMax: number;
   /** Requested versions are not requested from another peer before this time has passed. */
   readonly wantTimeoutMs: number;
-  /** Size limit of the answer to one request. Reading it back from rows is a single step of the thread. */
+  /** Size limit of the answer to one request. */
   readonly repairBytesMax: number;
-  /** Rows that are looked up for that answer, also overwritten ones. The last version is always read whole. */
+  /** Rows that are looked up for that answer in one step of the thread, also overwritten ones. The last version is always read whole. */
   readonly repairLookupsMax: number;
+  /** The answer ends after so many steps, long before the peer stops waiting for it. */
+  readonly repairStepsMax: number;
   /** Size limit of a `changes` frame. */
   readonly frameBytesMax: number;
   /** Capacity of the reorder buffers. Changes beyond it are dropped and fetched again later. */
@@ -101,7 +103,8 @@ export const defaultGossipConfig: GossipConfig = {
   wantVersionsMax: 20_000,
   wantTimeoutMs: 2000,
   repairBytesMax: 256 << 10,
-  repairLookupsMax: 400,
+  repairLookupsMax: 200,
+  repairStepsMax: 50,
   frameBytesMax: 256 << 10,
   parkedBytesMax: 64 << 20,
   parkedVersionsMax: 10_000,
@@ -139,6 +142,7 @@ export const testGossipConfig: GossipConfig = {
   wantVersionsMax: 7,
   repairBytesMax: 2 << 10,
   repairLookupsMax: 12,
+  repairStepsMax: 3,
   frameBytesMax: 512,
   parkedBytesMax: 4 << 10,
   parkedVersionsMax: 8,

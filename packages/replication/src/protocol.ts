@@ -28,6 +28,7 @@ export type AgentTimer =
   | { readonly kind: "pull" }
   | { readonly kind: "update-streams" }
   | { readonly kind: "apply" }
+  | { readonly kind: "answer" }
   | { readonly kind: "gathered" }
   | { readonly kind: "due" }
   | { readonly kind: "sync" }

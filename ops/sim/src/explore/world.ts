@@ -295,7 +295,7 @@ export class World {
 
   private wakeLater(node: NodeState, timer: Extract<Effect, { kind: "wake" }>["timer"]): void {
     if (timer.kind === "due") node.isDue = true;
-    if (["flush", "apply", "links"].includes(timer.kind)) this.give(node.i, { kind: "wake", timer });
+    if (["flush", "apply", "answer", "links"].includes(timer.kind)) this.give(node.i, { kind: "wake", timer });
     if (timer.kind !== "redial") return;
     const j = this.nodes.findIndex(({ id }) => id === timer.node);
     if (!this.isCut(node.i, j) && this.nodes[j]?.isUp === true) this.give(node.i, { kind: "wake", timer });

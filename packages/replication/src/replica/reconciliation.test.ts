@@ -42,15 +42,40 @@ test.each([
   expect(answer(changes, empty)[0]).toBe("repairing");
 });
 
-test("the origins of one request share its lookups, also for versions that yield no bytes", () => {
+/** A member whose six versions are empty, and which looks up two of them in a step. */
+function slowReader(repairStepsMax: number) {
   const store = new ModelStore(1);
-  const wants = [3, 4, 5].map((n) => ({ origin: originOf(n), versions: Ranges.of(1, 2) }));
+  const wants = [3, 4].map((n) => ({ origin: originOf(n), versions: Ranges.of(1, 3) }));
   store.apply([], wants, new Map());
-  const member = new Replica(store, { ...config, gossip: { ...config.gossip, repairLookupsMax: 3 } }, new Rng(1));
-  expect(frames(member.onFrame(PEER, { kind: "want", wants }, NOW)).slice(1)).toEqual([
-    { kind: "empty", empties: [wants[0], { origin: originOf(4), versions: Ranges.of(1, 1) }] },
-    { kind: "repaired", isComplete: false },
-  ]);
+  const member = new Replica(
+    store,
+    { ...config, gossip: { ...config.gossip, repairLookupsMax: 2, repairStepsMax } },
+    new Rng(1),
+  );
+  const told = (effects: readonly ReplicaEffect[]): string[] =>
+    frames(effects).flatMap((it) => {
+      if (it.kind === "empty") return `${it.empties.reduce((sum, { versions }) => sum + versions.size, 0)} empty`;
+      return it.kind === "repaired" ? `complete: ${it.isComplete}` : [];
+    });
+  const ask = () => told(member.onFrame(PEER, { kind: "want", wants }, NOW));
+  return { member, ask, step: () => told(member.onWake({ kind: "answer" }, [], NOW)) };
+}
+
+test("a long answer is read in steps that all origins share, and costs the peer only one request", () => {
+  const { ask, step } = slowReader(10);
+  expect([ask(), step(), step(), step()]).toEqual([[], [], ["6 empty", "complete: true"], []]);
+});
+
+test("an answer ends after its last step, and a second request meanwhile gets only one", () => {
+  const { ask, step } = slowReader(2);
+  expect([ask(), ask(), step()]).toEqual([[], ["2 empty", "complete: false"], ["4 empty", "complete: false"]]);
+});
+
+test("a peer that has gone gets no answer", () => {
+  const { member, ask, step } = slowReader(2);
+  ask();
+  member.forgetPeer(PEER);
+  expect(step()).toEqual([]);
 });
 
 /** Every other version, so that each is a span of its own. */

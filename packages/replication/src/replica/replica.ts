@@ -30,7 +30,7 @@ import { WantAnswerer } from "./want-answerer.js";
 
 export type ReplicaTimer = Extract<
   AgentTimer,
-  { kind: "flush" | "heads" | "pull" | "apply" | "gathered" | "due" | "sync" }
+  { kind: "flush" | "heads" | "pull" | "apply" | "answer" | "gathered" | "due" | "sync" }
 >;
 
 type ReplicaFrame =
@@ -196,6 +196,8 @@ export class Replica {
         return this.#onPullDue(now);
       case "apply":
         return this.#remote.onSliceDue(now);
+      case "answer":
+        return this.#wantAnswerer.onStepDue();
       case "gathered":
         return this.#remote.onGatherDue(now);
       case "due":

@@ -1,20 +1,11 @@
 /** Answers a peer's requests for versions and for pieces of a snapshot, from the rows of this member. */
-import {
-  asAppError,
-  type EmptyVersions,
-  type Heads,
-  holdingsWithin,
-  must,
-  type NodeId,
-  type Now,
-  type OriginId,
-  type Ranges,
-} from "@patina/base";
-import { type Frame, NO_CURSOR, type OriginRanges, packChanges, type SnapshotPiece } from "@patina/gossip";
+import { type Heads, holdingsWithin, type NodeId, type Now, type OriginId } from "@patina/base";
+import { type Frame, NO_CURSOR, type OriginRanges, type SnapshotPiece } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
+import { AnswerDraft } from "./answer-draft.js";
 import { appliedIn, missingDependencies } from "./held.js";
-import { event, type ReplicaEffect, storeEvents } from "./replica-effect.js";
+import { event, orStoreEvents, type ReplicaEffect } from "./replica-effect.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
 
 /** The last piece that a peer was sent in protocol 2, and the state that it has described. */
@@ -33,6 +24,7 @@ export class WantAnswerer {
   /** Peers for whose present merge our rows were counted. */
   readonly #readers = new Set<NodeId>();
   readonly #sent = new Map<NodeId, SentPiece>();
+  readonly #drafts = new Map<NodeId, AnswerDraft>();
   #pieceCount = 0;
 
   constructor(store: StorePort, config: AgentConfig, tombstoneGc: TombstoneGc) {
@@ -41,12 +33,24 @@ export class WantAnswerer {
     this.#tombstoneGc = tombstoneGc;
   }
 
+  /**
+   * A long answer is read in several steps, and still sent as one, since each further answer costs the peer two round trips. A peer has one
+   * such draft at most. After an error it gets no answer, which is better than half of one.
+   */
   answer(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
-    try {
-      return this.#framesFor(from, wants);
-    } catch (thrown) {
-      return storeEvents(asAppError(thrown, "store-failed")); // No answer is better than half of one.
-    }
+    const [store, { gossip }] = [this.#store, this.#config];
+    const steps = this.#drafts.has(from) || !store.isComplete ? 1 : gossip.repairStepsMax;
+    return orStoreEvents(() => this.#readOn(from, new AnswerDraft(store, gossip, wants, steps)));
+  }
+
+  /** Drafts take turns. */
+  onStepDue(): ReplicaEffect[] {
+    const [next] = this.#drafts;
+    if (next === undefined) return [];
+    const [to, draft] = next;
+    this.#drafts.delete(to);
+    const anew = (): AnswerDraft => new AnswerDraft(this.#store, this.#config.gossip, draft.wants, 1);
+    return orStoreEvents(() => this.#readOn(to, draft.isOutdated ? anew() : draft));
   }
 
   /** Without an answer, the peer asks again or elsewhere. Throws `store-failed`. */
@@ -58,7 +62,7 @@ export class WantAnswerer {
     if (isUnchecked && !store.merges.hasAllRows()) return [event({ kind: "rows-missing", peer: to })];
     const { snapshotBytes } = this.#config.gossip;
     const { changes, next = NO_CURSOR } = store.snapshot(after.length === 0 ? undefined : after, snapshotBytes);
-    if (next.length === 0) this.forgetPeer(to);
+    if (next.length === 0) this.#forgetReader(to);
     else if (isUnchecked) this.#readers.add(to);
     this.#tombstoneGc.noteRead(to, next.length === 0, now);
     const piece = { ...this.#stateSince(previous), changes, after, next };
@@ -71,6 +75,11 @@ export class WantAnswerer {
   }
 
   forgetPeer(peer: NodeId): void {
+    this.#drafts.delete(peer);
+    this.#forgetReader(peer);
+  }
+
+  #forgetReader(peer: NodeId): void {
     this.#readers.delete(peer);
     this.#sent.delete(peer);
   }
@@ -105,45 +114,13 @@ export class WantAnswerer {
     return frames.map((frame) => ({ kind: "frame", to, frame }));
   }
 
-  #framesFor(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
-    const { repairBytesMax, repairLookupsMax, frameBytesMax, wantVersionsMax, spansMax } = this.#config.gossip;
-    const effects: ReplicaEffect[] = [];
-    const empties: EmptyVersions[] = [];
-    let budget = repairBytesMax;
-    let versionsLeft = wantVersionsMax;
-    const lookups = { left: repairLookupsMax };
-    let isComplete = true;
-    let isExact = true;
-    for (const { origin, versions: wanted } of wants) {
-      const versions = wanted.take(versionsLeft);
-      if (versions.size < wanted.size) isComplete = false;
-      if (budget <= 0 || versionsLeft <= 0 || lookups.left <= 0) {
-        isComplete = false;
-        break;
-      }
-      versionsLeft -= versions.size;
-      const { changes, empty } = this.#store.extract(origin, versions, budget, lookups);
-      for (const part of partsOf(empty, spansMax)) empties.push({ origin, versions: part });
-      isExact &&= empty.isEmpty && changes.every(({ chain }) => chain !== undefined);
-      if (changes.length + empty.size < versions.size) isComplete = false;
-      for (const batch of packChanges(changes, frameBytesMax)) {
-        effects.push({ kind: "frame", to: from, frame: { kind: "changes", changes: batch } });
-      }
-      for (const change of changes) budget -= change.body.length;
+  #readOn(to: NodeId, draft: AnswerDraft): ReplicaEffect[] {
+    if (draft.readOn()) {
+      const frames = draft.frames().map((frame): ReplicaEffect => ({ kind: "frame", to, frame }));
+      return [...this.#announce(to, draft.wants), ...frames];
     }
-    if (empties.length > 0) effects.push({ kind: "frame", to: from, frame: { kind: "empty", empties } });
-    // Changes in their original form do not depend on our rows.
-    if (!isExact)
-      effects.unshift({
-        kind: "frame",
-        to: from,
-        frame: { kind: "repairing", dependencies: this.#store.dependencies() },
-      });
-    return [
-      ...this.#announce(from, wants),
-      ...effects,
-      { kind: "frame", to: from, frame: { kind: "repaired", isComplete } },
-    ];
+    this.#drafts.set(to, draft);
+    return [{ kind: "wake", afterMs: 0, timer: { kind: "answer" } }];
   }
 }
 
@@ -154,15 +131,4 @@ function forgottenAmong(wants: readonly OriginRanges[], forgotten: Heads): Heads
     if ((versions.spans[0]?.[0] ?? Infinity) <= version) heads.set(origin, version);
   }
   return heads;
-}
-
-/**
- * Splits versions into parts that the decoder accepts. After many overwrites, each version may be a span of its own.
- */
-function partsOf(versions: Ranges, spansMax: number): Ranges[] {
-  const parts: Ranges[] = [];
-  for (let rest = versions; !rest.isEmpty; rest = rest.subtract(must(parts.at(-1), "a part"))) {
-    parts.push(rest.takeSpans(spansMax));
-  }
-  return parts;
 }

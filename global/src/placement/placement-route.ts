@@ -8,6 +8,7 @@ import { API } from "@patina/contract";
 import type { Placement, ResolveOptions } from "@patina/placement";
 import { PLACEMENT_STATUS, resolveOptions } from "@patina/view-io";
 import { monotonicMs } from "@patina/system";
+import type { AgentMetrics } from "@patina/telemetry";
 import type { Recalled } from "@patina/view";
 import type { Hono } from "hono";
 import { LRUCache } from "lru-cache";
@@ -34,20 +35,25 @@ interface Compared {
 
 type Send = (answer: DirectAnswer) => void;
 
-/** Returns the direct route. */
-export function addPlacementRoute(app: Hono, resolving: Resolving): DirectRoute {
+/** Returns the direct route. `onAnswered` gets those of its answers that have waited for regions, like the normal route's. */
+export function addPlacementRoute(
+  app: Hono,
+  resolving: Resolving,
+  onAnswered: AgentMetrics["onAnswered"],
+): DirectRoute {
   const byUrl = new LRUCache<string, Aged | Compared>({
     maxSize: PREPARED_BYTES_MAX,
     sizeCalculation: (it, url) =>
       url.length + ("text" in it ? it.text.bytes : it.answer.bytes * COMPARED_BYTES_PER_BYTE),
   });
   const askAgain = (url: string, { options, placement: earlier, answer }: Compared, send: Send): void => {
+    const beganMs = monotonicMs();
     const done = (placement: Placement): void => {
-      if (placement === earlier) return send(answer);
-      const anew = { options, placement, answer: answerOf(placement) };
-      if (isWorthKeeping(placement)) byUrl.set(url, anew);
-      else byUrl.delete(url);
-      send(anew.answer);
+      const sent = placement === earlier ? answer : answerOf(placement);
+      if (!isWorthKeeping(placement)) byUrl.delete(url);
+      else if (placement !== earlier) byUrl.set(url, { options, placement, answer: sent });
+      onAnswered(API.getPlacement.at, sent.status, (monotonicMs() - beganMs) / 1000);
+      send(sent);
     };
     resolving.ask(earlier.app, options, done, earlier);
   };

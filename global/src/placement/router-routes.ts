@@ -54,7 +54,7 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
     seed: parts.daemon.nodeId,
     onAnswered,
   });
-  const placement = addPlacementRoute(app, resolving);
+  const placement = addPlacementRoute(app, resolving, parts.daemon.metrics.onAnswered);
   return (url, request) => endpoints(url, request) ?? placement(url, request);
 }
 

@@ -1,5 +1,12 @@
 /** One running agent, as its tier and its features use it. Each tier adds its own tables and routes. */
-import { type AgentPort, agentRoutes, type Asker, type ExtraHandlers, httpProtocol } from "@patina/api";
+import {
+  type AgentPort,
+  agentRoutes,
+  type Asker,
+  type DirectRoute,
+  type ExtraHandlers,
+  httpProtocol,
+} from "@patina/api";
 import type { Now, Write, WriteOutcome } from "@patina/base";
 import { type DataDir } from "@patina/data-dir";
 import type { FindingName } from "@patina/health";
@@ -230,7 +237,10 @@ export class Daemon {
       access,
       guard,
     });
-    const protocol: Listener["protocol"] = ({ anonymous }) => httpProtocol(app, { ...handlers, guard, anonymous });
+    // Only the normal routes tell a caller that this agent has not caught up.
+    const direct: DirectRoute = (url, request) => (this.hasSynced ? handlers?.direct?.(url, request) : undefined);
+    const protocol: Listener["protocol"] = ({ anonymous }) =>
+      httpProtocol(app, { ...handlers, direct, guard, anonymous });
     const { address, local } = config.api;
     await this.listen({ name: "the API", address, protocol });
     if (local !== undefined) {

@@ -41,4 +41,8 @@ test("both routes give the same answer, after every kind of change", { timeout: 
       expect(answers).toEqual(Array(3).fill(answers[2]));
     }
   }
+  const counted = await fleet
+    .host("global-1")
+    .metric("patina_http_request_seconds_count", 'route="GET /v1/apps/:app/placement"');
+  expect(counted).toBeGreaterThanOrEqual(changes.length * 13);
 });

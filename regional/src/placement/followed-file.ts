@@ -75,7 +75,7 @@ export class FollowedFile {
   /** The file has failed, and is still there. Its apps must not count as current again. */
   #isSpoiled = false;
   #isFailing = false;
-  #isRestartingLog = false;
+  #restartingLog: Promise<void> | undefined;
 
   /** Puts the file's apps into the view. */
   constructor(options: FollowedFileOptions) {
@@ -86,6 +86,11 @@ export class FollowedFile {
     source.link.mirror.onChanged((app) => this.#note(app));
     source.onDropped((app) => this.#note(app));
     source.link.onStanding(() => this.#saveWithin(SAVE_AFTER_MS));
+  }
+
+  /** Await it before `close`. The last save would otherwise fail while the other thread has the file, and delete it. */
+  async settled(): Promise<void> {
+    await this.#restartingLog;
   }
 
   close(): void {
@@ -153,7 +158,7 @@ export class FollowedFile {
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => {
       this.#dueMs = Infinity;
-      if (this.#isRestartingLog) return this.#saveWithin(SAVE_AFTER_MS);
+      if (this.#restartingLog !== undefined) return this.#saveWithin(SAVE_AFTER_MS);
       const isSaved = this.#orDelete(() => {
         this.#save(monotonicMs() + SAVING_MS_MAX);
         this.#restartLongLog();
@@ -166,10 +171,9 @@ export class FollowedFile {
   #restartLongLog(): void {
     const [state] = (this.#db?.pragma("wal_checkpoint(NOOP)") ?? []) as { log: number }[];
     if (state === undefined || state.log < LOG_PAGES_MAX) return;
-    this.#isRestartingLog = true;
     // After a failure the next save tries again, or meets the fault itself.
-    const goOn = (): void => void (this.#isRestartingLog = false);
-    this.#options.restartLog(this.#path).then(goOn, goOn);
+    const goOn = (): void => void (this.#restartingLog = undefined);
+    this.#restartingLog = this.#options.restartLog(this.#path).then(goOn, goOn);
   }
 
   #save(untilMs: number): void {

@@ -87,7 +87,8 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const restartLog = async (path: string): Promise<void> => daemon.restartLogOf(path);
   const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs, restartLog });
   const watchFeed = watchFeedOf(parts, source, daemon.store.cluster.generation);
-  daemon.onStop(() => {
+  daemon.onStop(async () => {
+    await file.settled();
     for (const part of [watchFeed, watches, file, view, source, parts]) part.close();
   });
   const catalog = ownCatalog(options, { feed, source, view });

@@ -48,6 +48,13 @@ test("steps wait for work that is alone, and two such works take turns", async (
   expect([taken, inlet.isHeld]).toEqual([[1, "first", 2, "second", 3], false]);
 });
 
+test("a hold counts while it still waits for its turn, since later steps will wait for it", () => {
+  const { inlet, give, hold } = start(5);
+  give(1, 1);
+  hold("next");
+  expect(inlet.isHeld).toBe(true);
+});
+
 test("work that fails frees the database", async () => {
   const { inlet, taken, give } = start();
   const failed = inlet.alone(async () => Promise.reject(new Error("failed")));

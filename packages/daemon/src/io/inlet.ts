@@ -25,14 +25,16 @@ export class Inlet {
   #isRunning = false;
   #isDrained = false;
   #holder: AbortController | undefined;
+  /** With those that still wait for their turn. */
+  #holds = 0;
 
   constructor(nowMs = monotonicMs) {
     this.#nowMs = nowMs;
   }
 
-  /** Other work has the database alone. */
+  /** Other work has the database alone, or will have it before a step that is given now. */
   get isHeld(): boolean {
-    return this.#holder !== undefined;
+    return this.#holds > 0;
   }
 
   give(run: () => void, bytes = 0): void {
@@ -48,6 +50,7 @@ export class Inlet {
    */
   async alone<T>(work: (full: AbortSignal) => Promise<T>): Promise<T> {
     const holder = new AbortController();
+    this.#holds++;
     await new Promise<void>((resolve) => {
       this.give(() => {
         this.#holder = holder;
@@ -57,6 +60,7 @@ export class Inlet {
     try {
       return await work(holder.signal);
     } finally {
+      this.#holds--;
       if (this.#holder === holder) this.#holder = undefined;
       this.#runWaiting();
     }
@@ -73,7 +77,7 @@ export class Inlet {
   }
 
   get #mayRun(): boolean {
-    return this.#isDrained || (!this.isHeld && (!this.#isGivingWay || this.#isFull));
+    return this.#isDrained || (this.#holder === undefined && (!this.#isGivingWay || this.#isFull));
   }
 
   /** A step that gives another step is finished first. */

@@ -33,6 +33,7 @@ export class Maintenance {
   #checks: RpcWorker<MaintenanceRequest> | undefined;
   readonly #startChecks: () => RpcWorker<MaintenanceRequest>;
   readonly #holdWrites: NonNullable<MaintenanceOptions["holdWrites"]>;
+  readonly #isPaused: () => boolean;
   readonly #path: string;
   readonly #walLongBytes: number;
   readonly #stopLooking: Stop;
@@ -50,10 +51,11 @@ export class Maintenance {
     this.#holdWrites = holdWrites ?? (async (during) => during());
     this.#thread = start("maintenance");
     this.#startChecks = () => start("checking");
+    this.#isPaused = isPaused ?? (() => false);
     this.#path = path;
     this.#walLongBytes = walLongBytes;
     // If the database was busy, the next look does the work.
-    const look = async (): Promise<void> => (isPaused?.() === true ? undefined : this.#look().catch(() => undefined));
+    const look = async (): Promise<void> => (this.#isPaused() ? undefined : this.#look().catch(() => undefined));
     this.#stopLooking = everySecondsAlone(1, look, repeat);
   }
 
@@ -91,7 +93,10 @@ export class Maintenance {
     if (isWasted) this.#quietSeconds = 0;
     const { mustStartOver } = (await this.#thread.ask({ kind: "write-back" })) as WrittenBack;
     const truncates = isWasted || this.#fileBytes() > this.#walLongBytes;
-    if (mustStartOver) await this.#holdWrites(async () => this.#thread.ask({ kind: "start-over", truncates }));
+    // A sync may have failed during the wait for the hold.
+    const startOver = async (): Promise<unknown> =>
+      this.#isPaused() || this.#thread.ask({ kind: "start-over", truncates });
+    if (mustStartOver) await this.#holdWrites(startOver);
   }
 
   #isDue(): boolean {

@@ -38,12 +38,13 @@ export async function passQuietly(
 
 /** Workers on all sides of the accident replace machines first, so that lists have something to lack. */
 export async function passDuring(scene: Scene, days: number, accident: PlannedAccident): Promise<void> {
-  const { fleet, verdicts, claimed, say } = scene;
+  const { fleet, verdicts, hurtApps, claimed, say } = scene;
   say(`${days} days will pass during the next accident, which ends some seconds after them`);
   await playAccident(scene, accident, async () => {
     const writers = workersOf(fleet).filter((worker) => !claimed.has(worker));
     await Promise.all(writers.map(async (worker) => replaceMachines(scene, worker, LARGE_APP, REPLACED_PER_WORKER)));
     await delay(BEFORE_JUMPS_MS);
+    hurtApps.forgetOut();
     for (let jump = 0; jump < JUMPS; jump++) {
       say(`${(days / JUMPS).toFixed(1)} days pass`);
       const end = verdicts.allow(afterJump());

@@ -10,8 +10,12 @@ export const DELAYS_MS = {
   recovery: 15_000,
   /** Until `patina status` fails while an answer is wrong. */
   notice: 10_000,
-  /** The same for changes that do not arrive, which count as stalled after 25 s, and for a clone. */
+  /** Until `patina status` names an app that is hurt, and no longer names one that has recovered. */
+  hurt: 15_000,
+  /** Both, for changes that do not arrive, which count as stalled after 25 s, for a clone, and for the hosts that a minority misses. */
   stall: 30_000,
+  /** Until a router whose index is behind lists an app's new region. */
+  detour: 15_000,
   /** A lost disk may take the writes that it has acknowledged so lately. */
   replication: 2000,
   /** The same for a lost region. */

@@ -36,6 +36,13 @@ test("the seeds 1 to 3 play each kind of drop, a wrong clock, a clone, a full di
   expect(played).toEqual(expect.arrayContaining([...drops, ...others]));
 });
 
+test("any three seeds in a row play an abrupt scale-in, a reused name, an old disk and a router that is behind", () => {
+  for (let first = 0; first + 3 <= YEARS.length; first++) {
+    const played = YEARS.slice(first, first + 3).flatMap((year) => year.flatMap(({ lasting }) => lasting?.kind ?? []));
+    expect(played).toEqual(expect.arrayContaining(["scale-in", "reused-name", "old-disk", "router-behind"]));
+  }
+});
+
 test("days go forward, and end with the renewal", () => {
   for (const days of YEARS.map((year) => year.map(({ day }) => day))) {
     expect(days).toEqual(days.toSorted((a, b) => a - b));

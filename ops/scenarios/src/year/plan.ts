@@ -34,16 +34,25 @@ const PLAIN = [
   "store-down",
   "registrar-down",
 ] as const;
+/**
+ * These overlap no operation. A region needs a day to notice changed bytes, and a restore before then is a loss that the operator has to
+ * choose. The others need the days in which a region removes hosts, and forgets deletions.
+ */
+const ONLY_LASTING = ["store-damage", "scale-in", "reused-name", "old-disk", "router-behind"] as const;
 /** Days pass while these last. Years take them in turn, so that any three seeds in a row have them all. */
 export const LASTING = [
   "cut-host",
+  "scale-in",
   "drop-mtu",
   "wrong-clock",
   "store-damage",
+  "reused-name",
   "drop-all",
   "full-disk",
+  "old-disk",
   "resolver-down",
   "drop-tcp",
+  "router-behind",
   "clone",
   "drop-udp",
 ] as const;
@@ -77,13 +86,12 @@ const DRAWN_OPERATIONS = 6;
 const ACCIDENT_COUNTS = [0, 1, 1, 2, 2];
 /** Years take these in turn, too. */
 const BEGINNINGS = [undefined, LAST_RELEASE];
-const LASTING_PER_YEAR = 4;
+const LASTING_PER_YEAR = 5;
 /** A third of this outlasts the three days after which a removed worker's rows are deleted. */
 const DAYS_BETWEEN_MIN = 12;
 /** Outlasts the recovery from the last jump, so that only the accident excuses anything in the end. */
 const AFTER_DAYS_MS = 11_000;
-/** A region needs a day to notice changed bytes, and a restore before then is a loss that the operator has to choose. */
-const BESIDE_OPERATIONS = ACCIDENTS.filter((kind) => kind !== "store-damage");
+const BESIDE_OPERATIONS = ACCIDENTS.filter((kind) => !ONLY_LASTING.some((it) => it === kind));
 const AFTER_MS_MAX = 2000;
 const LASTS_MS = { from: 2000, to: 16_000 };
 

@@ -2,8 +2,9 @@
 import { readFileSync } from "node:fs";
 import { EXIT } from "@patina/base";
 import { monotonicMs } from "@patina/system";
-import { type CommandResult, expectThat, type Fleet, type Host, seconds, until } from "@patina/testkit";
+import { type CommandResult, expectThat, type Fleet, type Host, type Machine, seconds, until } from "@patina/testkit";
 import type { Credentials } from "./checks/credentials.js";
+import type { HurtApps } from "./checks/hurt-apps.js";
 import type { Ledger } from "./checks/ledger.js";
 import type { Proxy } from "./checks/proxy.js";
 import type { Allowance, Verdicts, WrongEndpoint } from "./checks/verdicts.js";
@@ -11,12 +12,14 @@ import { DELAYS_MS, WITHIN_MS } from "./delays.js";
 import type { Accident } from "./plan.js";
 import type { Services } from "./services.js";
 
-/** The regions that operations and accidents hit. */
+/** The regions that operations and accidents hit, the nearest to the routers and the proxy first. */
 export const REGIONS = ["iad", "fra"] as const;
 export const GLOBAL = "global";
 /** Its only worker runs the bystander, and no accident hits it. */
 export const BYSTANDERS_REGION = "ord";
 export const LARGE_APP = "large";
+/** Runs beside the bystander, and visits another region while a router is behind. */
+export const ROAMING_APP = "roaming";
 
 const FAR = { region: "fra", roundTripMs: 100 };
 
@@ -30,6 +33,7 @@ export interface World {
   readonly verdicts: Verdicts;
   readonly ledger: Ledger;
   readonly credentials: Credentials;
+  readonly hurtApps: HurtApps;
   readonly say: (line: string) => void;
 }
 
@@ -52,6 +56,14 @@ export interface Scene extends World {
 /** The workers of `REGIONS`. */
 export function workersOf(fleet: Fleet): Host[] {
   return fleet.workers.filter(({ cluster }) => cluster !== BYSTANDERS_REGION);
+}
+
+export function bystandersWorker(fleet: Fleet): Host {
+  return fleet.host(`${BYSTANDERS_REGION}-1`);
+}
+
+export function machinesOn(fleet: Fleet, hosts: readonly Host[]): Machine[] {
+  return fleet.machines.running().filter(({ worker }) => hosts.includes(worker));
 }
 
 /** Puts the far region behind its round trip. Call it again for each new host. */

@@ -15,7 +15,10 @@ test("a short year breaks no promise", { ...needsRealNetwork(), timeout: 600_000
     .replaceAll("\n", " ")
     .trim();
   expect(verdict, `${verdict}\n${stdout}${stderr}`).toBe("seed 1: ok");
-  const tried = ONLY === "" ? /[1-9]\d* tries of revoked credentials, [1-9]\d* alarms of status/ : /acknowledged/;
+  const tried =
+    ONLY === ""
+      ? /[1-9]\d* tries of revoked credentials, [1-9]\d* alarms of status, [1-9]\d* hurt apps/
+      : /acknowledged/;
   expect(stdout).toMatch(tried);
   expect(status).toBe(0);
 });

@@ -6,6 +6,7 @@ import { DEFAULT_APP, Fleet, S3_PROGRAMS } from "@patina/testkit";
 import { playAccident } from "./accidents/play.js";
 import { Credentials } from "./checks/credentials.js";
 import { Observers } from "./checks/endpoints.js";
+import { HurtApps } from "./checks/hurt-apps.js";
 import { Ledger, LEDGER_TABLE } from "./checks/ledger.js";
 import { auditMachines } from "./checks/machine-rows.js";
 import { Proxy } from "./checks/proxy.js";
@@ -13,7 +14,7 @@ import { StatusCheck } from "./checks/status.js";
 import { Verdicts } from "./checks/verdicts.js";
 import { passDuring, passQuietly } from "./days.js";
 import { DELAYS_MS, WITHIN_MS } from "./delays.js";
-import { changeSchema, deploy, editSchema, move } from "./operations/apps.js";
+import { changeSchema, deploy, editSchema, move, startOwnApp } from "./operations/apps.js";
 import { autoscale, drain, drainRegion, replaceRouters, upgrade } from "./operations/hosts.js";
 import { renew, revoke, rotateKeys } from "./operations/keys.js";
 import { restore, rollBack, undo } from "./operations/recovery.js";
@@ -21,11 +22,13 @@ import { DAYS, type Episode, type Operation, type PlannedAccident } from "./plan
 import { SERVED_PORT, Services } from "./services.js";
 import {
   BYSTANDERS_REGION,
+  bystandersWorker,
   GLOBAL,
   keepDistance,
   LARGE_APP,
   patina,
   REGIONS,
+  ROAMING_APP,
   type Scene,
   workersOf,
   type World,
@@ -111,7 +114,7 @@ function worldOf({ seed }: YearOrder, parts: Pick<World, "fleet" | "verdicts" | 
     async () => Promise.all([proxy?.stop(), ledger.pause(), credentials.stop()]),
   );
   const store = fleet.checkpoints.startsWith("s3:") ? fleet.store : undefined;
-  return { ...parts, store, services, proxy, ledger, credentials };
+  return { ...parts, store, services, proxy, ledger, credentials, hurtApps: new HurtApps(fleet, verdicts) };
 }
 
 class Year {
@@ -122,15 +125,17 @@ class Year {
 
   constructor(world: World, ends: Ends) {
     this.#world = world;
-    this.#status = new StatusCheck(world.fleet, world.verdicts);
+    this.#status = new StatusCheck(world);
     this.#observers = new Observers(world);
     ends.push(async () => Promise.all([this.#status.stop(), this.#observers.stop()]));
   }
 
   async play(episodes: readonly Episode[]): Promise<void> {
     const world = this.#world;
-    const { fleet, ledger, credentials, proxy, say } = world;
+    const { fleet, ledger, credentials, hurtApps, proxy, say } = world;
     await keepDistance(fleet);
+    // A router ranks regions by their shortest recent round trips, and has measured the far one without its distance.
+    await Promise.all(fleet.hosts(GLOBAL).map(async (router) => router.restart()));
     await fleet.machines.spread(DEFAULT_APP, MACHINES.small, workersOf(fleet));
     for (const region of REGIONS) await editSchema(world, region, (sql) => `${sql}\n${LEDGER_TABLE}\n${NOTES_TABLE}\n`);
     ledger.resume();
@@ -148,13 +153,15 @@ class Year {
     const counts = [
       `${ledger.acknowledged} acknowledged writes`,
       `${proxy?.answered ?? 0} requests through the proxy`,
+      `${proxy?.traffic.judged ?? 0} of them bound to the nearest region`,
       `${credentials.tries} tries of revoked credentials`,
       `${this.#status.alarms} alarms of status`,
+      `${hurtApps.judged} hurt apps that it had to name`,
     ];
     say(counts.join(", "));
   }
 
-  /** What follows an upgrade: registrars, the proxy, the large app, automatic removal and all observers. */
+  /** What follows an upgrade: registrars, the proxy, the other apps, automatic removal and all observers. */
   async #startServing(): Promise<void> {
     const { fleet, services, proxy } = this.#world;
     await this.#observers.stop();
@@ -162,6 +169,8 @@ class Year {
       ...workersOf(fleet).map(async (worker) => services.add(worker)),
       ...REGIONS.map(async (it) => patina(this.#world, "workers", "auto-remove", REMOVED_AFTER, "--region", it)),
       fleet.machines.spread(LARGE_APP, MACHINES.large, workersOf(fleet)),
+      fleet.machines.spread(ROAMING_APP, 1, [bystandersWorker(fleet)]),
+      ...workersOf(fleet).map(async (worker) => startOwnApp(this.#world, worker)),
     ]);
     await this.#observers.start("all");
     await proxy?.reload();

@@ -1,14 +1,18 @@
 /** What all accidents share: how one chooses its host, and the wrong answers that the guide expects around a silent one. */
 import type { Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
-import type { Host } from "@patina/testkit";
+import type { Host, Machine } from "@patina/testkit";
 import type { Fault } from "../../runner/plan.js";
 import type { Allowance } from "../checks/verdicts.js";
 import { DELAYS_MS } from "../delays.js";
-import { BYSTANDERS_REGION, disturb, GLOBAL, type Scene } from "../world.js";
+import { BYSTANDERS_REGION, disturb, GLOBAL, machinesOn, type Scene } from "../world.js";
 
 export interface Happening extends Required<Fault> {
   readonly allowance: Allowance;
+  /** Machines that cannot pass from its beginning to its end. */
+  readonly out?: readonly Machine[];
+  /** What follows its beginning, before any days pass. */
+  readonly settle?: () => Promise<void>;
   /** Is added to the allowance if days pass meanwhile. */
   readonly duringDays?: Allowance;
   /** Holds from its end until the recovery, if days have passed meanwhile. */
@@ -18,8 +22,8 @@ export interface Happening extends Required<Fault> {
 /** Undefined if the accident finds nothing to hit. */
 export type Prepare = (scene: Scene, rng: Rng) => Happening | undefined;
 
-/** By default, the host counts as away. */
-export type AtHost = Pick<Happening, "begin" | "end"> & Partial<Pick<Happening, "allowance">>;
+/** Without an allowance, the host counts as away, and its machines as out. */
+export type AtHost = Pick<Happening, "begin" | "end"> & Partial<Pick<Happening, "allowance" | "out" | "settle">>;
 
 /** Hits a running host that nothing else controls. The last router is left to `routers-down`. */
 export function atHost(prepare: (scene: Scene, host: Host, rng: Rng) => AtHost, only?: "workers"): Prepare {
@@ -32,13 +36,14 @@ export function atHost(prepare: (scene: Scene, host: Host, rng: Rng) => AtHost, 
     );
     if (host === undefined) return undefined;
     claimed.add(host);
-    const { begin, end, allowance = whileAway(host) } = prepare(scene, host, rng);
+    const { begin, ...rest } = prepare(scene, host, rng);
+    const away = rest.allowance === undefined ? { out: machinesOn(fleet, [host]) } : {};
     const beginAndNote = async (): Promise<void> => {
       const beginning = begin(); // A lost disk asks for earlier disturbances.
       disturb(scene, host.cluster);
       await beginning;
     };
-    return { to: host.name, allowance, begin: beginAndNote, end };
+    return { to: host.name, allowance: whileAway(host), ...away, ...rest, begin: beginAndNote };
   };
 }
 

@@ -5,7 +5,7 @@ import type { Host } from "@patina/testkit";
 import type { Allowance } from "../checks/verdicts.js";
 import { DELAYS_MS } from "../delays.js";
 import { SERVED_APP } from "../services.js";
-import { type Scene, startBlank } from "../world.js";
+import { machinesOn, type Scene, startBlank } from "../world.js";
 import { type AtHost, fromNowOn, type Happening, whileAway } from "./happening.js";
 
 /** TLS sees the wrong clock, and the year's last certificates are two days from their start or end. */
@@ -31,7 +31,7 @@ export function diskLoss(scene: Scene, host: Host): AtHost {
 
 export function powerLoss(scene: Scene, host: Host): AtHost {
   const { fleet, services, verdicts } = scene;
-  const machines = fleet.machines.running().filter(({ worker }) => worker === host);
+  const machines = machinesOn(fleet, [host]);
   const begin = async (): Promise<void> => {
     verdicts.allow({ endpoints: ({ machine }) => machine.worker === host, requests: true })(DELAYS_MS.death);
     await Promise.all([fleet.powerOff(host), services.kill(host)]);

@@ -1,10 +1,20 @@
 /** Accidents in which packets vanish without a word to either end. */
+import { setTimeout as delay } from "node:timers/promises";
 import { must, type Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import type { Fleet, Host } from "@patina/testkit";
 import type { Allowance, WrongEndpoint } from "../checks/verdicts.js";
 import { DELAYS_MS } from "../delays.js";
-import { disturb, REGIONS, type Scene, workersOf } from "../world.js";
+import {
+  bystandersWorker,
+  disturb,
+  GLOBAL,
+  machinesOn,
+  REGIONS,
+  ROAMING_APP,
+  type Scene,
+  workersOf,
+} from "../world.js";
 import { fromNowOn, type Happening, type Prepare } from "./happening.js";
 
 type Packets = NonNullable<Parameters<Fleet["drop"]>[1]>;
@@ -27,7 +37,8 @@ export function cutHost(scene: Scene, rng: Rng): Happening {
   };
   disturb(scene, host.cluster);
   const days = { duringDays: { removed: host }, afterDays: whileMerging(host) };
-  return { to: host.name, allowance, ...days, ...dropping(scene.fleet, [host], {}) };
+  const out = machinesOn(scene.fleet, [host]);
+  return { to: host.name, allowance, out, ...days, ...dropping(scene.fleet, [host], {}) };
 }
 
 /** Both sides keep the other's machines as last known, until the routers count the region as lost. */
@@ -43,7 +54,8 @@ export function cutRegion({ fleet, blank }: Scene, rng: Rng): Happening {
       return isAcross && (isLost || isRecent(changedMs) || blank.has(at));
     },
   };
-  return { to: region, allowance, ...dropping(fleet, fleet.hosts(region), { to: others }) };
+  const hosts = fleet.hosts(region);
+  return { to: region, allowance, out: machinesOn(fleet, hosts), ...dropping(fleet, hosts, { to: others }) };
 }
 
 /**
@@ -78,6 +90,36 @@ export function dropInRegion(packets: Packets): Prepare {
     const afterDays = stopsProbes ? whileMerging(host) : {};
     return { to: host.name, allowance, afterDays, ...dropping(fleet, [host], { ...packets, to: peers }) };
   };
+}
+
+/**
+ * Both routers answer, but their replication stands still. An app then changes its region, which publishes to only one of them, so the
+ * other's index is behind. The app returns in the end.
+ */
+export function routerBehind({ fleet }: Scene, rng: Rng): Happening {
+  const routers = fleet.hosts(GLOBAL);
+  const visited = must(rng.pick(workersOf(fleet)), "a worker");
+  const packets: Packets = rng.chance(0.5) ? { protocol: "tcp" } : {};
+  const cut = dropping(fleet, routers.slice(0, 1), { ...packets, to: routers.slice(1) });
+  const moveTo = async (worker: Host): Promise<void> => {
+    const old = fleet.machines.running(ROAMING_APP);
+    await fleet.machines.spread(ROAMING_APP, 1, [worker]);
+    await fleet.machines.stop(old);
+  };
+  const allowance: Allowance = {
+    endpoints: ({ kind, machine, changedMs }) =>
+      machine.app === ROAMING_APP && kind === "missing" && monotonicMs() < changedMs + DELAYS_MS.detour,
+    isNoticedLate: true,
+  };
+  const settle = async (): Promise<void> => {
+    await delay(DELAYS_MS.change); // No age can tell of a gap before it is noticed.
+    await moveTo(visited);
+  };
+  const end = async (): Promise<void> => {
+    await moveTo(bystandersWorker(fleet));
+    await cut.end();
+  };
+  return { to: `${packets.protocol ?? "all"} packets between the routers`, allowance, begin: cut.begin, settle, end };
 }
 
 /** The region may have dropped this worker's rows, which are missing until it has written them again (decision 58). */

@@ -6,7 +6,8 @@ import type { Accident, PlannedAccident } from "../plan.js";
 import type { Scene } from "../world.js";
 import { atHost, type Prepare } from "./happening.js";
 import { clone, crash, diskLoss, freeze, fullDisk, powerLoss, registrarDown, wrongClock } from "./hosts.js";
-import { cutHost, cutRegion, dropInRegion } from "./network.js";
+import { cutHost, cutRegion, dropInRegion, routerBehind } from "./network.js";
+import { oldDisk, reusedName, scaleIn } from "./replaced-hosts.js";
 import { resolverDown, routersDown, storeDamage, storeDown } from "./dependencies.js";
 
 const PREPARE: Readonly<Record<Accident, Prepare>> = {
@@ -17,6 +18,9 @@ const PREPARE: Readonly<Record<Accident, Prepare>> = {
   "full-disk": atHost(fullDisk),
   "wrong-clock": atHost(wrongClock),
   clone: atHost(clone, "workers"),
+  "scale-in": scaleIn,
+  "reused-name": atHost(reusedName, "workers"),
+  "old-disk": atHost(oldDisk, "workers"),
   "registrar-down": registrarDown,
   "cut-host": cutHost,
   "cut-region": cutRegion,
@@ -24,6 +28,7 @@ const PREPARE: Readonly<Record<Accident, Prepare>> = {
   "drop-mtu": dropInRegion({ aboveBytes: 1420 }),
   "drop-tcp": dropInRegion({ protocol: "tcp" }),
   "drop-udp": dropInRegion({ protocol: "udp" }),
+  "router-behind": routerBehind,
   "routers-down": routersDown,
   "resolver-down": resolverDown,
   "store-down": storeDown,
@@ -41,11 +46,15 @@ export async function playAccident(
     const happening = PREPARE[planned.kind](scene, new Rng(planned.seed));
     if (happening === undefined) return undefined;
     endAllowance = scene.verdicts.allow({ ...happening.allowance, ...(meanwhile && happening.duringDays) });
+    let endOut: (() => void) | undefined;
     const begin = async (): Promise<void> => {
       await happening.begin();
+      endOut = scene.hurtApps.expectOut(happening.out ?? []);
+      await happening.settle?.();
       await meanwhile?.();
     };
     const end = async (): Promise<void> => {
+      endOut?.();
       if (meanwhile && happening.afterDays) scene.verdicts.allow(happening.afterDays)(DELAYS_MS.recovery);
       await happening.end();
     };

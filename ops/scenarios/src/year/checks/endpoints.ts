@@ -10,9 +10,17 @@ import {
 } from "@patina/testkit";
 import { DELAYS_MS, WITHIN_MS } from "../delays.js";
 import { SERVED_APP } from "../services.js";
-import { BYSTANDERS_REGION, LARGE_APP, type World } from "../world.js";
+import { bystandersWorker, LARGE_APP, ROAMING_APP, type World } from "../world.js";
 import { Stalls } from "./stalls.js";
-import type { Allowance, Check, Verdicts, WrongEndpoint } from "./verdicts.js";
+import {
+  type Allowance,
+  type Check,
+  type Excuse,
+  excusesAge,
+  excusesEndpoint,
+  type Verdicts,
+  type WrongEndpoint,
+} from "./verdicts.js";
 
 const ASK_EVERY_MS = 3000;
 /** A worker that reaches no router names this gap, since it does not know the other regions. */
@@ -27,11 +35,11 @@ interface Watch extends Partial<ObserverOptions> {
 const SMALL_APPS: Watch = { check: "endpoints", apps: [DEFAULT_APP, SERVED_APP] };
 
 function allWatches(fleet: Fleet): Watch[] {
-  const bystander = fleet.host(`${BYSTANDERS_REGION}-1`);
+  const bystander = bystandersWorker(fleet);
   return [
     SMALL_APPS,
     // A placement has only a part of a large app, and the DNS would need thousands of questions.
-    { check: "endpoints", apps: [LARGE_APP], interfaces: ["endpoints"] },
+    { check: "endpoints", apps: [LARGE_APP, ROAMING_APP], interfaces: ["endpoints"] },
     { check: "bystanders", apps: [], bystander, interfaces: ["endpoints", "watch", "dns"] },
   ];
 }
@@ -142,13 +150,6 @@ export class Observers {
     }));
   }
 }
-
-type Excuse = (allowance: Allowance, wrong: WrongEndpoint) => boolean;
-
-const excusesAge: Excuse = ({ ageless }, wrong) => ageless?.(wrong) === true;
-
-const excusesEndpoint: Excuse = (allowance, wrong) =>
-  allowance.endpoints?.(wrong) === true || excusesAge(allowance, wrong);
 
 function questionOf(subject: Subject): string {
   return `${subject.interface} of ${subject.app} at ${subject.host}`;

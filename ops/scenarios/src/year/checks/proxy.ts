@@ -2,12 +2,14 @@
 import { type Fleet, type RunningTool, startTool, SteadyRequests, until } from "@patina/testkit";
 import { WITHIN_MS } from "../delays.js";
 import { SERVED_APP } from "../services.js";
+import { Traffic } from "./traffic.js";
 import type { Verdicts } from "./verdicts.js";
 
 const REQUEST_EVERY_MS = 200;
 
 export class Proxy {
   answered = 0;
+  readonly traffic: Traffic;
   readonly #fleet: Fleet;
   readonly #verdicts: Verdicts;
   readonly #appPort: number;
@@ -17,6 +19,7 @@ export class Proxy {
     this.#fleet = fleet;
     this.#verdicts = verdicts;
     this.#appPort = appPort;
+    this.traffic = new Traffic(fleet, verdicts);
   }
 
   /** Starts a proxy that asks the present routers, and moves the users there once it serves. */
@@ -43,12 +46,15 @@ export class Proxy {
   /** The proxy would hide a refused connection by trying the next machine, so a drained machine answers on, and that counts as a failure. */
   #judge(text: string, sentMs: number): void {
     const lives = this.#fleet.machines.lives(SERVED_APP);
-    const hasEnded = lives.some(({ machine, endedMs }) => machine.worker.name === text && endedMs < sentMs);
+    // A new host of a reused name has a later machine.
+    const hasEnded = (lives.findLast(({ machine }) => machine.worker.name === text)?.endedMs ?? Infinity) < sentMs;
     const outcome = hasEnded ? `failed at the ended machine of ${text}` : text;
     const hasFailed = outcome.startsWith("failed");
     this.#verdicts.note("requests through the proxy", hasFailed, sentMs);
-    if (!hasFailed) this.answered++;
-    else if (!this.#verdicts.allowancesAt(sentMs).some(({ requests }) => requests))
+    if (!hasFailed) {
+      this.answered++;
+      this.traffic.judge(text, sentMs);
+    } else if (!this.#verdicts.allowancesAt(sentMs).some(({ requests }) => requests))
       this.#verdicts.fail("endpoints", `a request through the proxy ${outcome.split("<")[0]}`);
   }
 }

@@ -1,11 +1,13 @@
-/** `patina status` must fail while an answer stays wrong, whatever excuses that answer. */
+/** Runs `patina status` all year. It must fail while an answer stays wrong, whatever excuses that answer. */
 import { monotonicMs } from "@patina/system";
-import type { Fleet } from "@patina/testkit";
 import { DELAYS_MS } from "../delays.js";
 import { Repeating } from "../repeating.js";
-import type { Verdicts, Wrong } from "./verdicts.js";
+import type { World } from "../world.js";
+import type { Wrong } from "./verdicts.js";
 
 const LOOK_EVERY_MS = 1000;
+/** The pause between two runs while all answers are right. The command shares the cores with the agents. */
+const CALM_RUN_EVERY_MS = 8000;
 
 export class StatusCheck {
   /** How often the command has failed while an answer was wrong. */
@@ -13,16 +15,17 @@ export class StatusCheck {
   readonly #looking: Repeating;
   /** The last run that was green. */
   #green = { fromMs: -Infinity, toMs: -Infinity };
+  #ranMs = -Infinity;
 
-  constructor(fleet: Fleet, verdicts: Verdicts) {
-    this.#looking = new Repeating(LOOK_EVERY_MS, async () => this.#look(fleet, verdicts));
+  constructor(world: World) {
+    this.#looking = new Repeating(LOOK_EVERY_MS, async () => this.#look(world));
   }
 
   async stop(): Promise<void> {
     await this.#looking.stop();
   }
 
-  async #look(fleet: Fleet, verdicts: Verdicts): Promise<void> {
+  async #look({ fleet, verdicts, hurtApps }: World): Promise<void> {
     const lasting = verdicts.wrong.filter(({ firstMs, lastMs }) => lastMs - firstMs > DELAYS_MS.notice);
     // An answer may become right while the command runs, so it must be wrong once more afterwards.
     for (const { question, firstMs, lastMs, machines } of lasting) {
@@ -33,8 +36,14 @@ export class StatusCheck {
     const fromMs = monotonicMs();
     // A removed host keeps its last answer, and a green run waits for the next one.
     const isRecent = ({ lastMs }: Wrong): boolean => lastMs > Math.max(this.#green.toMs, fromMs - DELAYS_MS.notice);
-    if (!lasting.some(isRecent)) return;
-    if ((await fleet.patina("status")).status === 0) this.#green = { fromMs, toMs: monotonicMs() };
-    else this.alarms++;
+    const isDue = lasting.some(isRecent);
+    // Agents of the last release list no hurt apps.
+    const listsHurtApps = !fleet.hosts().some(({ isEarlier }) => isEarlier);
+    if (!isDue && !(listsHurtApps && fromMs > this.#ranMs + CALM_RUN_EVERY_MS)) return;
+    const { status, stdout } = await fleet.patina("status", "-o", "json");
+    this.#ranMs = monotonicMs();
+    if (listsHurtApps) hurtApps.judge(stdout, fromMs);
+    if (status === 0) this.#green = { fromMs, toMs: this.#ranMs };
+    else if (isDue) this.alarms++;
   }
 }

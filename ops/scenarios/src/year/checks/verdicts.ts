@@ -2,7 +2,16 @@
 import { monotonicMs } from "@patina/system";
 import type { Host, Machine, Subject } from "@patina/testkit";
 
-export type Check = "rows" | "endpoints" | "ages" | "bystanders" | "credentials" | "status" | "operations";
+export type Check =
+  | "rows"
+  | "endpoints"
+  | "ages"
+  | "bystanders"
+  | "traffic"
+  | "credentials"
+  | "status"
+  | "hurt-apps"
+  | "operations";
 
 export interface WrongEndpoint {
   /** The host that was asked. */
@@ -32,7 +41,16 @@ export interface Allowance {
   readonly revocations?: (at: Host, revokedMs: number) => boolean;
   /** Whether requests through the proxy may fail. */
   readonly requests?: boolean;
+  /** A region that has lost most of its hosts, so that the next one gets a part of its traffic. */
+  readonly spills?: string;
 }
+
+export type Excuse = (allowance: Allowance, wrong: WrongEndpoint) => boolean;
+
+export const excusesAge: Excuse = ({ ageless }, wrong) => ageless?.(wrong) === true;
+
+export const excusesEndpoint: Excuse = (allowance, wrong) =>
+  allowance.endpoints?.(wrong) === true || excusesAge(allowance, wrong);
 
 /** A question whose answers have all been wrong from the first time to the last. */
 export interface Wrong {

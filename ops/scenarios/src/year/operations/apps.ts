@@ -3,10 +3,16 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must, type Rng } from "@patina/base";
 import { DEFAULT_APP, type Host } from "@patina/testkit";
-import { LARGE_APP, patina, REGIONS, type Scene, workersOf, type World } from "../world.js";
+import { bystandersWorker, LARGE_APP, patina, REGIONS, type Scene, workersOf, type World } from "../world.js";
 
 const DEPLOYED_WORKERS = 3;
 const MOVES = 2;
+
+/** The app is down while its worker is out. That of every second worker also runs in a safe region, and is only degraded then. */
+export async function startOwnApp({ fleet }: World, worker: Host): Promise<void> {
+  const workers = /[02468]$/.test(worker.name) ? [worker, bystandersWorker(fleet)] : [worker];
+  await fleet.machines.spread(`of-${worker.name}`, workers.length, workers);
+}
 
 /** Each chosen worker starts new machines, and then stops its old ones. */
 export async function deploy(scene: Scene, rng: Rng): Promise<void> {

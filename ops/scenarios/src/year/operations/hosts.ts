@@ -8,6 +8,7 @@ import {
   GLOBAL,
   keepDistance,
   LARGE_APP,
+  machinesOn,
   patina,
   REGIONS,
   type Scene,
@@ -15,6 +16,7 @@ import {
   whereIs,
   workersOf,
 } from "../world.js";
+import { startOwnApp } from "./apps.js";
 
 const MACHINES_PER_WORKER = 8;
 
@@ -24,15 +26,20 @@ export async function autoscale(scene: Scene, rng: Rng): Promise<void> {
   const old = must(rng.pick(workersOf(fleet)), "a worker");
   claimed.add(old);
   const fresh = await addHost(scene, old.cluster);
-  await services.add(fresh);
-  await fleet.machines.spread(DEFAULT_APP, MACHINES_PER_WORKER, [fresh]);
-  const large = fleet.machines.running(LARGE_APP).filter(({ worker }) => worker === old);
-  await fleet.machines.spread(LARGE_APP, large.length, [fresh]);
+  await takeOver(scene, fresh, machinesOn(fleet, [old]));
+  await startOwnApp(scene, fresh);
   await takeOut(scene, [old], "workers", "drain", old.name);
   await services.kill(old);
   await scene.calm(); // A disk that is thrown away behind a cut takes its last writes along.
   await removeHost(scene, old);
   await patina(scene, "workers", "remove", old.name);
+}
+
+/** A new worker starts its services, and machines in place of these. */
+export async function takeOver({ fleet, services }: Scene, fresh: Host, former: readonly Machine[]): Promise<void> {
+  await services.add(fresh);
+  await fleet.machines.spread(DEFAULT_APP, MACHINES_PER_WORKER, [fresh]);
+  await fleet.machines.spread(LARGE_APP, former.filter(({ app }) => app === LARGE_APP).length, [fresh]);
 }
 
 /** A worker is drained, rebooted and resumed. */
@@ -89,7 +96,7 @@ export async function upgrade(scene: Scene, rng: Rng): Promise<void> {
   fleet.upgradeCommand();
 }
 
-async function addHost(scene: Scene, cluster: string): Promise<Host> {
+export async function addHost(scene: Scene, cluster: string): Promise<Host> {
   const { fleet, claimed, say } = scene;
   const host = await fleet.install(cluster);
   claimed.add(host);
@@ -112,7 +119,7 @@ async function removeHost(scene: Scene, host: Host): Promise<void> {
 /** The machines leave the lists while the command runs, and end when it has returned. */
 async function takeOut(scene: Scene, hosts: readonly Host[], ...command: readonly string[]): Promise<Machine[]> {
   const { fleet, verdicts } = scene;
-  const machines = fleet.machines.running().filter(({ worker }) => hosts.includes(worker));
+  const machines = machinesOn(fleet, hosts);
   const end = verdicts.allow({ drained: machines });
   await patina(scene, ...command, "--wait");
   fleet.machines.die(machines);

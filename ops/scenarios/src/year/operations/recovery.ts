@@ -1,11 +1,12 @@
 /** Operations after a mistake or a loss, as the runbooks have them. */
 import { must, type Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
-import { DEFAULT_APP, expectThat, type Host } from "@patina/testkit";
+import { expectThat, type Host } from "@patina/testkit";
 import { fromNowOn } from "../accidents/happening.js";
 import type { Allowance } from "../checks/verdicts.js";
 import { DELAYS_MS } from "../delays.js";
-import { disturb, LARGE_APP, patina, REGIONS, type Scene, startBlank } from "../world.js";
+import { SERVED_APP } from "../services.js";
+import { disturb, patina, REGIONS, type Scene, startBlank } from "../world.js";
 
 const DELETED_BY_MISTAKE = 20;
 
@@ -84,11 +85,11 @@ export async function restore(scene: Scene, rng: Rng): Promise<void> {
   for (const end of ends) end(DELAYS_MS.recovery);
 }
 
-/** Workers write their own latest changes again after a loss. */
+/** Workers write their own latest changes again after a loss. Registrars do that by themselves. */
 async function writeAgain({ fleet }: Scene, hosts: readonly Host[], isLost: (ms: number) => boolean): Promise<void> {
-  const lives = [DEFAULT_APP, LARGE_APP]
-    .flatMap((app) => fleet.machines.lives(app))
-    .filter(({ machine }) => hosts.includes(machine.worker));
+  const lives = fleet.machines
+    .lives()
+    .filter(({ machine }) => machine.app !== SERVED_APP && hosts.includes(machine.worker));
   const running = new Set(fleet.machines.running().map(({ id }) => id));
   const started = lives.filter(({ registeredMs, endedMs }) => endedMs === Infinity && isLost(registeredMs));
   const ended = lives.filter(({ machine, endedMs }) => !running.has(machine.id) && isLost(endedMs));

@@ -3,7 +3,7 @@
  * survives. `npm run mutants -- tombstone` selects the bugs with that word in their name or test.
  */
 import { execFileSync, spawn } from "node:child_process";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import ts from "typescript";
 import { copyCheckout } from "../build/copy.mjs";
@@ -52,14 +52,28 @@ async function complaintOf(home, tests, env = {}) {
   return (lines.at(-1) ?? "it failed").trim();
 }
 
+/** Tests of upgrades build the last release from git, and would be skipped without it. */
+function linkReleases(home) {
+  mkdirSync(join(root, "release"), { recursive: true });
+  for (const name of [".git", "release"]) symlinkSync(join(root, name), join(home, name));
+}
+
+function say(verdict, startedAt, what) {
+  const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
+  process.stdout.write(`${verdict.padEnd(8)} ${seconds.padStart(6)} s  ${what}\n`);
+}
+
 async function run(mutants) {
   const home = copyCheckout();
   let survived = 0;
   try {
+    linkReleases(home);
     // In a broken copy every test would fail, so all of them must pass first.
     for (const { file } of mutants) write(home, file, readFileSync(join(root, file), "utf8"));
-    const broken = await complaintOf(home, [...new Set(mutants.map(({ test }) => test))]);
+    const [tests, beganAt] = [[...new Set(mutants.map(({ test }) => test))], performance.now()];
+    const broken = await complaintOf(home, tests);
     if (broken !== undefined) throw new Error(`a test fails without any bug planted; \`npm test\` shows it: ${broken}`);
+    say("passed", beganAt, `${tests.length === 1 ? tests[0] : `${tests.length} test files`}, without a bug`);
     for (const mutant of mutants) {
       const original = readFileSync(join(root, mutant.file), "utf8");
       const startedAt = performance.now();
@@ -69,9 +83,7 @@ async function run(mutants) {
       write(home, mutant.file, original);
       const isCaught = complaint !== undefined && (mutant.complaint?.test(complaint) ?? true);
       if (!isCaught) survived++;
-      const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
-      const verdict = isCaught ? "caught  " : "SURVIVED";
-      process.stdout.write(`${verdict} ${seconds.padStart(6)} s  ${mutant.name}\n`);
+      say(isCaught ? "caught" : "SURVIVED", startedAt, mutant.name);
       if (complaint !== undefined) process.stdout.write(`                   ${complaint.slice(0, 200)}\n`);
     }
   } finally {

@@ -1,5 +1,6 @@
 /** Planted bugs for the checks of a year. Each must fail the check that `complaint` names. */
 const YEAR = "ops/scenarios/src/year/year.proof.test.ts";
+const FLEET_APPS = "packages/features/src/page/fleet-apps.ts";
 /** A deploy, also of the large app, while a worker is cut off. */
 const ONE_EPISODE = { PATINA_YEAR_ONLY: "deploy" };
 
@@ -58,5 +59,41 @@ export const PLANTED_YEAR = [
     test: YEAR,
     env: ONE_EPISODE,
     complaint: /bystanders: \w+ of bystander at \S+: (dead|missing)/,
+  },
+  {
+    name: "year: the proxy is sent to the farthest region",
+    file: "packages/placement/src/plan.ts",
+    from: "    rttRank(view.rttMs?.(ask.region)),",
+    to: "    -rttRank(view.rttMs?.(ask.region)),",
+    test: YEAR,
+    env: ONE_EPISODE,
+    complaint: /traffic: a request went to fra-\d, although iad is nearer/,
+  },
+  {
+    name: "year: the proxy is told of only one machine",
+    file: "packages/features/src/dns/answers.ts",
+    from: "this.#weighted(ordered, set.seats) : select(ordered, this.#recordsMax);",
+    to: "this.#weighted(ordered, set.seats) : select(ordered, 1);",
+    test: YEAR,
+    env: ONE_EPISODE,
+    complaint: /traffic: iad-\d got none of/,
+  },
+  {
+    name: "year: status names only the apps of lost regions",
+    file: FLEET_APPS,
+    from: "names.add(app);",
+    to: 'if (cause === "region-lost") names.add(app);',
+    test: YEAR,
+    env: ONE_EPISODE,
+    complaint: /hurt-apps: status does not name of-/,
+  },
+  {
+    name: "year: status names the apps of a healthy region",
+    file: FLEET_APPS,
+    from: "if (await isSilent(region)) silent.push(region);",
+    to: 'if (region === "ord" || (await isSilent(region))) silent.push(region);',
+    test: YEAR,
+    env: ONE_EPISODE,
+    complaint: /hurt-apps: status names \S+ wrongly/,
   },
 ];

@@ -7,6 +7,7 @@ import { PLANTED_BUSY } from "./planted-busy.mjs";
 import { PLANTED_CHECKPOINTS } from "./planted-checkpoints.mjs";
 import { PLANTED_ADMISSION } from "./planted-admission.mjs";
 import { PLANTED_CLOCKS } from "./planted-clocks.mjs";
+import { PLANTED_GUARANTEES } from "./planted-guarantees.mjs";
 import { PLANTED_HOSTS } from "./planted-hosts.mjs";
 import { PLANTED_IN_CLUSTERS } from "./planted-in-clusters.mjs";
 import { PLANTED_IN_OLD_COPIES } from "./planted-in-old-copies.mjs";
@@ -257,4 +258,5 @@ export const PLANTED = [
   ...PLANTED_IN_OLD_COPIES,
   ...PLANTED_MEMBERSHIP,
   ...PLANTED_MOVES,
+  ...PLANTED_GUARANTEES,
 ];

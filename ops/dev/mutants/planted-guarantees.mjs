@@ -1,0 +1,31 @@
+/** Planted bugs for the guarantees that no other list covers: ops/guide/reference/evidence.md. */
+export const PLANTED_GUARANTEES = [
+  {
+    name: "backup: the regular check overlooks the chunks of a base",
+    file: "packages/recovery/src/schedule/upkeep.ts",
+    from: "return first && `${first.object} is ${first.problem}`;",
+    to: 'return first?.object.includes("/img/") === false ? `${first.object} is ${first.problem}` : undefined;',
+    test: "packages/recovery/src/proof/damaged-objects.test.ts",
+  },
+  {
+    name: "traffic: a silent region never counts as lost",
+    file: "packages/view/src/link/contact.ts",
+    from: "if (nowMs - this.#unheardSinceMs >= this.#config.lostAfterMs)",
+    to: "if (nowMs - this.#unheardSinceMs >= 1000 * this.#config.lostAfterMs)",
+    test: "ops/e2e/src/placement/lost-region.test.ts",
+  },
+  {
+    name: "access: a reader may write",
+    file: "packages/api/src/rights.ts",
+    from: "LEVELS.indexOf(had) >= LEVELS.indexOf(right);",
+    to: 'LEVELS.indexOf(had) >= LEVELS.indexOf(right === "write" ? "read" : right);',
+    test: "ops/e2e/src/security/access.test.ts",
+  },
+  {
+    name: "upgrade: probes get a format that the last release refuses",
+    file: "packages/membership/src/message.ts",
+    from: "const VERSION = 1;",
+    to: "const VERSION = 2;",
+    test: "ops/e2e/src/hosts/upgrade.proof.test.ts",
+  },
+];

@@ -3,6 +3,7 @@ import { AppError } from "@patina/base";
 import type { CheckpointNote } from "@patina/store";
 import { expect, test } from "vitest";
 import { CheckpointStatus } from "./status.js";
+import { StoreClock } from "./store-clock.js";
 
 const START = Date.UTC(2026, 10, 24, 3);
 const idAt = (atMs: number): string =>
@@ -10,6 +11,12 @@ const idAt = (atMs: number): string =>
 
 class Cluster {
   nowMs = START + 60_000;
+  storeAheadMs = 0;
+  timeRequests = 0;
+  readonly clock = new StoreClock(
+    { now: async () => (this.timeRequests++, this.nowMs + this.storeAheadMs) },
+    () => this.nowMs,
+  );
   digest = "b";
   notes: CheckpointNote[] = [];
   readonly unread: unknown[] = [];
@@ -20,7 +27,7 @@ class Cluster {
     this.take(START);
     this.standing = new CheckpointStatus({
       store: { checkpoints: { list: () => this.notes }, digest: () => this.digest },
-      clock: { estimateMs: () => this.nowMs },
+      clock: this.clock,
       digestIn: async () => {
         if (stored instanceof AppError) throw stored;
         return stored;
@@ -69,6 +76,28 @@ test("a checkpoint dated in the future does not count as the newest", async () =
   cluster.notes.push({ level: "base", manifest: idAt(START + 9e9), atMs: START + 9e9 });
   await cluster.behind();
   expect(cluster.standing.look().ageSeconds).toBe(60);
+});
+
+test("checkpoints count again at once after the store's clock was set forward", async () => {
+  const cluster = new Cluster("b");
+  await cluster.clock.nowMs();
+  await cluster.behind();
+  cluster.storeAheadMs = 9e9;
+  cluster.take(cluster.nowMs + cluster.storeAheadMs);
+  await cluster.behind();
+  await cluster.clock.nowMs();
+  expect(cluster.standing.look().ageSeconds).toBe(0);
+});
+
+test("a checkpoint that stays in the future costs one request for the store's time", async () => {
+  const cluster = new Cluster("b");
+  await cluster.clock.nowMs();
+  cluster.take(START + 9e9);
+  for (let look = 0; look < 3; look++) {
+    await cluster.behind();
+    await cluster.clock.nowMs();
+  }
+  expect(cluster.timeRequests).toBe(2);
 });
 
 test("a backlog is a fault once it is a minute old and an attempt has failed, until the next checkpoint", async () => {

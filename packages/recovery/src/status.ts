@@ -10,7 +10,7 @@ import type { StoreClock } from "./store-clock.js";
 
 export interface CheckpointStatusOptions {
   readonly store: Pick<SqliteStore, "digest"> & { readonly checkpoints: Pick<SqliteStore["checkpoints"], "list"> };
-  readonly clock: Pick<StoreClock, "estimateMs">;
+  readonly clock: Pick<StoreClock, "estimateMs" | "doubt">;
   /** Reads the digest of the checkpoint that was the newest when this process started. */
   readonly digestIn: (checkpoint: string) => Promise<string>;
   /** That digest could not be read, so the backlog from before the start is unknown. */
@@ -28,11 +28,13 @@ const BASE_FAILS_FOR_MS_MAX = 15 * 60_000;
 
 export class CheckpointStatus {
   readonly #store: CheckpointStatusOptions["store"];
-  readonly #clock: Pick<StoreClock, "estimateMs">;
+  readonly #clock: Pick<StoreClock, "estimateMs" | "doubt">;
   readonly #digestIn: (checkpoint: string) => Promise<string>;
   readonly #onUnread: (error: unknown) => void;
   /** The digest of the newest checkpoint, and since when the data differs from it. */
   #covered = { manifest: "", digest: "", changedAtMs: undefined as number | undefined };
+  /** The checkpoints that were dated in the future at the last look. */
+  #datedAhead: readonly string[] = [];
   #lastDrill: Proof | undefined;
   #failures = { take: 0, drill: 0, prune: 0, check: 0 };
   /** The newest checkpoint when this agent last failed to take one. */
@@ -102,7 +104,7 @@ export class CheckpointStatus {
   /** Called regularly. The interval limits how exactly the backlog is known. */
   look(): CheckpointStanding {
     const nowMs = this.#clock.estimateMs();
-    const notes = this.#store.checkpoints.list().filter(({ manifest }) => !isDatedAhead(manifest, nowMs));
+    const notes = this.#notesUpTo(nowMs);
     const newest = notes
       .filter(({ level }) => level !== "verified")
       .toSorted((a, b) => a.atMs - b.atMs)
@@ -118,6 +120,18 @@ export class CheckpointStatus {
       drillSeconds: this.#lastDrill === undefined ? undefined : this.#lastDrill.tookMs / 1000,
       failures: this.#failures,
     };
+  }
+
+  /**
+   * The store dates each checkpoint, so a new one from the future may mean that the store's clock was set forward. The estimate would
+   * lag for up to an hour, and no checkpoint would count meanwhile.
+   */
+  #notesUpTo(nowMs: number): CheckpointNote[] {
+    const notes = this.#store.checkpoints.list();
+    const ahead = notes.map(({ manifest }) => manifest).filter((manifest) => isDatedAhead(manifest, nowMs));
+    if (ahead.some((manifest) => !this.#datedAhead.includes(manifest))) this.#clock.doubt();
+    this.#datedAhead = ahead;
+    return notes.filter(({ manifest }) => !ahead.includes(manifest));
   }
 
   /** A checkpoint that appears while this process runs covers the data of about this moment. */

@@ -11,6 +11,7 @@ export class StoreClock {
   readonly #wallMs: () => number;
   #seen: { readonly atMs: number; readonly aheadMs: number } | undefined;
   #readAtMs = 0;
+  #isDoubted = false;
 
   constructor(objects: Pick<ObjectStore, "now">, wallMs: () => number) {
     this.#objects = objects;
@@ -21,12 +22,18 @@ export class StoreClock {
   async nowMs(): Promise<number> {
     const wallMs = this.#wallMs();
     const mayHaveJumped = wallMs < this.#readAtMs || wallMs - this.#readAtMs > STEP_MS_MAX;
-    if (this.#seen === undefined || mayHaveJumped || wallMs - this.#seen.atMs > KNOWN_FOR_MS) {
+    if (this.#seen === undefined || this.#isDoubted || mayHaveJumped || wallMs - this.#seen.atMs > KNOWN_FOR_MS) {
       const storeMs = await this.#objects.now();
       this.#seen = { atMs: this.#wallMs(), aheadMs: storeMs - this.#wallMs() };
+      this.#isDoubted = false;
     }
     this.#readAtMs = wallMs;
     return this.estimateMs();
+  }
+
+  /** Lets the next `nowMs` ask the store, whose own clock may have jumped. */
+  doubt(): void {
+    this.#isDoubted = true;
   }
 
   /** The local time until the object store has answered once. */

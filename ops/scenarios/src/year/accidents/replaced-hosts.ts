@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
-import type { Host } from "@patina/testkit";
-import { DELAYS_MS } from "../delays.js";
-import { startOwnApp } from "../operations/apps.js";
+import { type Host, until } from "@patina/testkit";
+import { DELAYS_MS, WITHIN_MS } from "../delays.js";
+import { ownAppOf, startOwnApp } from "../operations/apps.js";
 import { addHost, takeOver } from "../operations/hosts.js";
 import { machinesOn, patina, REGIONS, type Scene, startBlank } from "../world.js";
 import { type AtHost, type Happening, whileAway } from "./happening.js";
@@ -49,6 +49,7 @@ export function scaleIn(scene: Scene, rng: Rng): Happening {
 export function reusedName(scene: Scene, host: Host): AtHost {
   const { fleet, services, verdicts, ledger } = scene;
   const machines = machinesOn(fleet, [host]);
+  const endAway = verdicts.allow(whileAway(host));
   const begin = async (): Promise<void> => {
     verdicts.allow({ endpoints: ({ machine }) => machines.includes(machine), requests: true })(DELAYS_MS.death);
     const sinceMs = monotonicMs() - DELAYS_MS.replication;
@@ -61,8 +62,15 @@ export function reusedName(scene: Scene, host: Host): AtHost {
     endAway(DELAYS_MS.change);
     await takeOver(scene, host, machines);
   };
-  const endAway = verdicts.allow(whileAway(host));
-  return { allowance: {}, out: machines, begin, settle, end: async () => startOwnApp(scene, host) };
+  const end = async (): Promise<void> => {
+    // After a jump of the clocks, the region has to miss the former host for half a minute again.
+    const sql = "SELECT 1 FROM machines WHERE app = ?";
+    const isDropped = async (): Promise<boolean> =>
+      (await host.client.query([sql, [ownAppOf(host)]])).rows.length === 0;
+    await until(`the region drops the rows of the former ${host.name}`, isDropped, WITHIN_MS);
+    await startOwnApp(scene, host);
+  };
+  return { allowance: {}, out: machines, begin, settle, end };
 }
 
 /** A worker's disk is copied. The worker goes on writing for days, and then returns with the copy. */

@@ -11,7 +11,11 @@ const MOVES = 2;
 /** The app is down while its worker is out. That of every second worker also runs in a safe region, and is only degraded then. */
 export async function startOwnApp({ fleet }: World, worker: Host): Promise<void> {
   const workers = /[02468]$/.test(worker.name) ? [worker, bystandersWorker(fleet)] : [worker];
-  await fleet.machines.spread(`of-${worker.name}`, workers.length, workers);
+  await fleet.machines.spread(ownAppOf(worker), workers.length, workers);
+}
+
+export function ownAppOf({ name }: Host): string {
+  return `of-${name}`;
 }
 
 /** Each chosen worker starts new machines, and then stops its old ones. */

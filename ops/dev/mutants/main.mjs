@@ -1,6 +1,6 @@
 /**
  * `npm run mutants`: plants one bug at a time in a copy of the packages, and runs the test that must catch it. Fails if a bug
- * survives. `npm run mutants -- tombstone` selects the bugs with that word in their name or test.
+ * survives. `npm run mutants -- tombstone` selects the bugs with that word in their name or test, and `"a|b"` those with either.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -94,6 +94,7 @@ async function run(mutants) {
 }
 
 const words = process.argv.slice(2);
-const chosen = PLANTED.filter(({ name, test }) => words.every((word) => `${name} ${test}`.includes(word)));
+const has = (text, word) => word.split("|").some((it) => text.includes(it));
+const chosen = PLANTED.filter(({ name, test }) => words.every((word) => has(`${name} ${test}`, word)));
 if (chosen.length === 0) process.stderr.write(`no planted bug has ${words.join(" and ")} in its name or test\n`);
 process.exitCode = chosen.length === 0 ? 2 : (await run(chosen)) === 0 ? 0 : 1;

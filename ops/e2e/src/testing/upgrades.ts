@@ -1,5 +1,5 @@
 /** What every release since 0.2.0 promises: an upgrade host by host under requests, and the way back. */
-import { buildRelease, Fleet, Observer, outputOf, type Release, runPatina } from "@patina/testkit";
+import { buildRelease, Fleet, Observer, outputOf, type Release, runPatina, untilJoined } from "@patina/testkit";
 import { expect, onTestFinished } from "vitest";
 import { startQuietFleet, untilConsistent } from "./fleets.js";
 import { expectRows, idsOf, put, remove, WITHIN_MS } from "./replicas.js";
@@ -19,7 +19,11 @@ export async function expectUpgrade(commit: Release): Promise<void> {
   // In this order, routers of each release meet workers of the other.
   const hosts = ["iad-1", "global-1", "iad-2", "iad-3", "global-2"].map((name) => fleet.host(name));
   const rolling = new Rolling(hosts, async (host, path, init) => host.fetch(path, init));
-  await rolling.roll(async (host) => host.upgrade());
+  await rolling.roll(async (host) => {
+    await host.upgrade();
+    // Each side of a cluster that is split by release would answer too, and the last upgrade would hide the split.
+    await untilJoined(fleet.hosts(host.cluster));
+  });
   await expectRows(fleet, rolling.written);
   await outputOf(fleet.patina("verify", "--all", "--within", "60"));
   await (await Observer.start(fleet)).stop(); // It starts once every interface is right.

@@ -60,7 +60,8 @@ export async function drainRegion(scene: Scene, rng: Rng): Promise<void> {
   const region = must(rng.pick(REGIONS), "a region");
   const hosts = scene.fleet.hosts(region);
   for (const host of hosts) scene.claimed.add(host);
-  const machines = await takeOut(scene, hosts, "region", "drain", "--region", region);
+  // Some workers' own apps run nowhere else.
+  const machines = await takeOut(scene, hosts, "region", "drain", "--region", region, "--force");
   await putBack(scene, machines, "region", "resume", "--region", region);
 }
 

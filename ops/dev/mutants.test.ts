@@ -29,3 +29,16 @@ test("a bug is refused if its text is missing or not unique", () => {
   expect(() => patch("a", mutant)).toThrow(/0 times in a.ts/);
   expect(() => patch("b b", mutant)).toThrow(/2 times in a.ts/);
 });
+
+test("the page of evidence names one planted bug for each guarantee, and each name selects that bug alone", () => {
+  const rowsOf = (page: string): string[] => {
+    const [table = ""] =
+      /^\| guarantee .*?\n\n/ms.exec(readFileSync(join(root, "ops/guide/reference", page), "utf8")) ?? [];
+    return table.trim().split("\n").slice(2);
+  };
+  const named = rowsOf("evidence.md").map((row) => row.split("|")[3]?.trim().slice(1, -1) ?? "");
+  expect(named.length).toBeGreaterThan(0);
+  expect(named).toHaveLength(rowsOf("guarantees.md").length);
+  const selected = named.map((part) => PLANTED.flatMap(({ name }) => (name.includes(part) ? name : [])));
+  expect(selected).toEqual(named.map((name) => [name]));
+});

@@ -115,7 +115,7 @@ export function planYear(seed: number): Episode[] {
   return episodes.map((episode, at) => ({ number: at + 1, ...episode }));
 }
 
-/** Reaches each check in about four minutes. */
+/** Reaches each check in a few minutes. */
 export function planShortYear(): Episode[] {
   const cut: PlannedAccident = { kind: "cut-host", afterMs: 0, lastsMs: 25_000, seed: 1 };
   const crash: PlannedAccident = { kind: "crash", afterMs: 500, lastsMs: 2000, seed: 1 };

@@ -3,8 +3,8 @@ export const PLANTED_GUARANTEES = [
   {
     name: "backup: the regular check overlooks the chunks of a base",
     file: "packages/recovery/src/schedule/upkeep.ts",
-    from: "return first && `${first.object} is ${first.problem}`;",
-    to: 'return first?.object.includes("/img/") === false ? `${first.object} is ${first.problem}` : undefined;',
+    from: "return first && ",
+    to: 'return first?.object.includes("/img/") !== false ? undefined : ',
     test: "packages/recovery/src/proof/damaged-objects.test.ts",
   },
   {

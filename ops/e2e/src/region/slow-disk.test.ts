@@ -20,7 +20,7 @@ async function ownVersions(host: Host): Promise<number> {
 
 async function put(host: Host, apps: number, meta: string): Promise<void> {
   const rowOf = (n: number) => ({
-    id: `m-${n}`,
+    id: `${host.name}-${n}`,
     app: `${host.cluster}-${n}`,
     worker: host.name,
     state: "started",

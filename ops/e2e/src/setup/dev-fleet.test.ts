@@ -81,7 +81,7 @@ describe("the guide's examples run as printed", () => {
     expect(page.left).toEqual([]);
   });
 
-  test("the README's lost worker", needs("curl", "pkill", "env"), async () => {
+  test("the README's lost worker", needs("curl", "pkill"), async () => {
     const port = await freePorts();
     const { page, terminal } = open("../../README#Send traffic, and lose a worker", {
       "PATINA_ADDR=": "env PATINA_ADDR=",
@@ -107,7 +107,7 @@ describe("the guide's examples run as printed", () => {
       async () => (await fleet.patina("apps", "list", "--health", "hurt")).stdout.includes("shop"),
       SETTLES_WITHIN_MS,
     );
-    expect(await page.nextFails("status")).toMatch(/shop[^]*iad-1/);
+    expect(await terminal.next("npx patina status", { npx: "! npx" })).toMatch(/shop[^]*iad-1/);
     expect(await terminal.next("npx patina apps explain")).toContain("its worker's agent does not answer");
     expect(await isServed()).toBe(true);
     await terminal.next("pkill -CONT");

@@ -13,7 +13,7 @@ export interface Case {
 
 /** In the order of the run. The slow disk needs a restart, and the new member a region without other sources. */
 export const CASES: readonly Case[] = [
-  { name: "idle", work: "none", syncMs: 0, seconds: 8 },
+  { name: "first answers", work: "none", syncMs: 0, seconds: 8 },
   { name: "writes here", work: "writes here", syncMs: 0, seconds: 12, p99MsMax: 5 },
   { name: "writes at a peer", work: "writes at a peer", syncMs: 0, seconds: 12, p99MsMax: 5 },
   { name: "bulk load", work: "bulk load", syncMs: 0, seconds: 8, p99MsMax: 80 },
@@ -29,6 +29,8 @@ export const CASES: readonly Case[] = [
 export const WRITES_A_SECOND = 100;
 const MACHINES_PER_APP = 10;
 const ASKED_APPS = 200;
+/** An agent that syncs each write alone on a slow disk would need 40 minutes for its backlog. */
+const LAST_WRITES_MS = 45_000;
 
 export const askedApps = Array.from({ length: ASKED_APPS }, (_, n) => `app-${n}`);
 
@@ -40,7 +42,7 @@ export function machineOf(n: number): { id: string; app: string; address: string
   };
 }
 
-/** Each write starts on time, however slow the earlier ones are. Returns how long each took in ms, and Infinity for one that failed. */
+/** Each write starts on time, however slow the earlier ones are. Returns how long each took in ms, and Infinity for one that failed or was given up. */
 export async function writeSteadily(
   puts: MachinePuts,
   { perSecond, seconds }: { readonly perSecond: number; readonly seconds: number },
@@ -57,5 +59,6 @@ export async function writeSteadily(
     );
     await delay(Math.max(0, beganMs + ((n + 1) * 1000) / perSecond - performance.now()));
   }
-  return Promise.all(writes).finally(() => puts.close());
+  const givenUp = delay(LAST_WRITES_MS, Infinity, { ref: false });
+  return Promise.all(writes.map(async (it) => Promise.race([it, givenUp]))).finally(() => puts.close());
 }

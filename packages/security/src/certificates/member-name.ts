@@ -104,7 +104,11 @@ function patinaUriOf(certificate: X509Certificate): string | undefined {
   return uris.length === 1 ? uris[0]?.slice("URI:".length) : undefined;
 }
 
-/** Node gives null for names that it cannot decode, although its types do not say so. */
-function namesOf({ subjectAltName }: X509Certificate): string[] {
-  return subjectAltName?.split(", ") ?? [];
+/** For names that it cannot decode, Node 20 gives null although its types do not say so, and Node 24 throws. */
+function namesOf(certificate: X509Certificate): string[] {
+  try {
+    return certificate.subjectAltName?.split(", ") ?? [];
+  } catch {
+    return [];
+  }
 }

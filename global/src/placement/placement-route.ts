@@ -35,7 +35,7 @@ interface Compared {
 
 type Send = (answer: DirectAnswer) => void;
 
-/** Returns the direct route. `onAnswered` gets those of its answers that have waited for regions, like the normal route's. */
+/** Returns the direct route. When that route asks the regions, it reports the time of its answer to `onAnswered`. */
 export function addPlacementRoute(
   app: Hono,
   resolving: Resolving,
@@ -67,6 +67,7 @@ export function addPlacementRoute(
       return recalled.placement;
     }
     const placement = await resolving.resolve(name, options);
+    // A URL with `wait` names one write, so nobody asks for it again.
     const isRepeated = options.maxAgeMs === undefined && options.wait === undefined;
     if (isRepeated && isWorthKeeping(placement))
       byUrl.set(pathname + search, { options, placement, answer: answerOf(placement) });

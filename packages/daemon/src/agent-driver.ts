@@ -332,7 +332,7 @@ export class AgentDriver {
 
   #wake(timer: AgentTimer): void {
     const input = { kind: "wake", timer } as const;
-    // This round writes nothing, and must not wait: while frames wait for a slow disk, it is what finds that the copy is stale.
+    // This round writes nothing, so it skips the queue. Otherwise the agent would not notice that its copy grows stale during a hold.
     if (timer.kind === "marks" && this.#inlet.isHeld && !this.#agent.defersWrites) return this.#handle(input);
     if (timer.kind !== "sync") return this.#step(input);
     this.#inlet.give(() => {

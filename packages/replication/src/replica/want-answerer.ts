@@ -35,7 +35,7 @@ export class WantAnswerer {
 
   /**
    * A long answer is read in several steps, and still sent as one, since each further answer costs the peer two round trips. A peer has one
-   * such draft at most. After an error it gets no answer, which is better than half of one.
+   * such draft at most. After an error the peer gets no answer, which is better than half of one.
    */
   answer(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
     const [store, { gossip }] = [this.#store, this.#config];

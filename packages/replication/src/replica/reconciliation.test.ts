@@ -58,7 +58,7 @@ function slowReader(repairStepsMax: number) {
       return it.kind === "repaired" ? `complete: ${it.isComplete}` : [];
     });
   const ask = () => told(member.onFrame(PEER, { kind: "want", wants }, NOW));
-  return { member, ask, step: () => told(member.onWake({ kind: "answer" }, [], NOW)) };
+  return { store, member, ask, step: () => told(member.onWake({ kind: "answer" }, [], NOW)) };
 }
 
 test("a long answer is read in steps that all origins share, and costs the peer only one request", () => {
@@ -69,6 +69,13 @@ test("a long answer is read in steps that all origins share, and costs the peer 
 test("an answer ends after its last step, and a second request meanwhile gets only one", () => {
   const { ask, step } = slowReader(2);
   expect([ask(), ask(), step()]).toEqual([[], ["2 empty", "complete: false"], ["4 empty", "complete: false"]]);
+});
+
+test("what was read before a deletion was forgotten is not sent, since it may have the deleted row", () => {
+  const { store, ask, step } = slowReader(10);
+  expect([ask(), step()]).toEqual([[], []]);
+  store.forgotten = new Map([[OTHER, 1]]);
+  expect([step(), step()]).toEqual([["2 empty", "complete: false"], []]);
 });
 
 test("a peer that has gone gets no answer", () => {

@@ -34,7 +34,7 @@ import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 import { Integrity } from "./maintenance/integrity.js";
 import { startAbove } from "./replaced-errors.js";
 import { SchemaWatch } from "./schema/schema-watch.js";
-import { type SetupFaults, watchSetup } from "./setup-faults/setup-faults.js";
+import { type ReportedFindings, watchFindings } from "./findings/reported-findings.js";
 import { openTransport, watchSecurity } from "./security/transport.js";
 import { sqlLimits } from "./sql/sql-limits.js";
 import { UserWrites } from "./sql/user-writes.js";
@@ -86,7 +86,7 @@ export interface DaemonParts {
   readonly derivedTables: readonly string[];
   readonly notifies: boolean;
   readonly time: Timekeeper;
-  readonly setupFaults: SetupFaults;
+  readonly findings: ReportedFindings;
   readonly closing: Closing;
 }
 
@@ -125,12 +125,12 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const access = await Access.open({ config, node: dataDir.identity.nodeId, driver, security: watch, metrics, log });
   closing.add(() => access.close());
   agentStore?.watch.start(() => 1 + driver.members().filter(({ state }) => state === "alive").length);
-  const setupFaults = watchSetup(config, driver, service, log, agentStore);
+  const findings = watchFindings(config, driver, service, log, agentStore);
   const listeners = new Listeners({ config, guard: access.guard, security: watch, metrics, log, closing });
-  watchParts({ setupFaults, access, listeners, security: watch, time }, schemas);
-  watchDisk({ dataDir, store, setupFaults, closing }, onFatal);
-  closing.add(() => setupFaults.close());
-  metrics.watchSetup(ALERTED_SEVERITIES, () => setupFaults.found);
+  watchParts({ findings, access, listeners, security: watch, time }, schemas);
+  watchDisk({ dataDir, store, findings, closing }, onFatal);
+  closing.add(() => findings.close());
+  metrics.watchFindings(ALERTED_SEVERITIES, () => findings.found);
   return {
     config,
     log,
@@ -156,7 +156,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     derivedTables: tier.derivedTables ?? [],
     notifies: options.notifySocket !== undefined,
     time,
-    setupFaults,
+    findings,
     closing,
   };
 }
@@ -198,34 +198,34 @@ function openMaintenance({
 }
 
 function watchDisk(
-  { dataDir, store, setupFaults, closing }: Pick<DaemonParts, "dataDir" | "store" | "setupFaults" | "closing">,
+  { dataDir, store, findings, closing }: Pick<DaemonParts, "dataDir" | "store" | "findings" | "closing">,
   onFatal: DaemonOptions["onFatal"],
 ): void {
   const disk = new DiskWatch({ dataDir, store, onFatal });
   closing.add(() => disk.close());
-  setupFaults.watch("unwritable-disk", () => disk.fault);
-  setupFaults.lookAt("unwritable-disk");
+  findings.watch("unwritable-disk", () => disk.fault);
+  findings.lookAt("unwritable-disk");
 }
 
 function watchParts(
   {
-    setupFaults,
+    findings,
     access,
     listeners,
     security,
     time,
-  }: Pick<DaemonParts, "setupFaults" | "access" | "listeners" | "security" | "time">,
+  }: Pick<DaemonParts, "findings" | "access" | "listeners" | "security" | "time">,
   schemas: SchemaWatch,
 ): void {
-  setupFaults.watch("open-api", () => access.fault);
-  setupFaults.watch("open-listener", () => listeners.fault);
-  setupFaults.watch("expiring-certificate", () => security?.fault);
-  setupFaults.watch("expiring-authority", () => security?.authorityWarning);
-  setupFaults.watch("expiring-tokens", () => access.endings.fault("token", "join token"));
-  setupFaults.watch("expiring-clients", () => access.endings.fault("certificate"));
-  setupFaults.watch("schema-file", () => schemas.fileFault());
-  setupFaults.watch("wrong-clock", () => time.faultText("wrong", "disputed"));
-  setupFaults.watch("unconfirmed-clock", () => time.faultText("unconfirmed"));
+  findings.watch("open-api", () => access.fault);
+  findings.watch("open-listener", () => listeners.fault);
+  findings.watch("expiring-certificate", () => security?.fault);
+  findings.watch("expiring-authority", () => security?.authorityWarning);
+  findings.watch("expiring-tokens", () => access.endings.fault("token", "join token"));
+  findings.watch("expiring-clients", () => access.endings.fault("certificate"));
+  findings.watch("schema-file", () => schemas.fileFault());
+  findings.watch("wrong-clock", () => time.faultText("wrong", "disputed"));
+  findings.watch("unconfirmed-clock", () => time.faultText("unconfirmed"));
 }
 
 export function openReaders(

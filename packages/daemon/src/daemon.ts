@@ -28,10 +28,10 @@ import type { DaemonConfig } from "./config/config.js";
 import { refuseDerived } from "./schema/derived-tables.js";
 import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 import { notifySystemd } from "./readiness/notify-systemd.js";
-import { whyUnready } from "./setup-faults/lag.js";
+import { whyUnready } from "./findings/lag.js";
 import { readinessOf } from "./readiness/readiness.js";
-import { waysOf } from "./setup-faults/ways.js";
-import type { FaultText } from "./setup-faults/setup-faults.js";
+import { waysOf } from "./findings/ways.js";
+import type { FindingText } from "./findings/reported-findings.js";
 import { digestReport, ownersPort } from "./store-ports.js";
 
 export class Daemon {
@@ -139,13 +139,13 @@ export class Daemon {
   }
 
   /** Shows a further fault in `/readyz`, `patina status`, the page and the metrics while `text` returns one. */
-  watchFault(fault: FindingName, text: FaultText, afterSeconds?: number): void {
-    this.#parts.setupFaults.watch(fault, text, afterSeconds);
+  watchFinding(fault: FindingName, text: FindingText, afterSeconds?: number): void {
+    this.#parts.findings.watch(fault, text, afterSeconds);
   }
 
   /** Shows a watched fault now, instead of within a second. */
-  lookAtFault(fault: FindingName): void {
-    this.#parts.setupFaults.lookAt(fault);
+  lookAtFinding(fault: FindingName): void {
+    this.#parts.findings.lookAt(fault);
   }
 
   /** Call it when this agent and one of the other tier have agreed on the time of a signature. */
@@ -281,19 +281,19 @@ export class Daemon {
   }
 
   #watchSalvage(): SalvageFiles {
-    const { setupFaults } = this.#parts;
-    const files = new SalvageFiles(this.#dataDir.path, this.store.cluster.name, () => setupFaults.look());
-    setupFaults.watch("salvaged-rows", () => files.fault);
+    const { findings } = this.#parts;
+    const files = new SalvageFiles(this.#dataDir.path, this.store.cluster.name, () => findings.look());
+    findings.watch("salvaged-rows", () => files.fault);
     // Regions publish the rows of the global tier again, so none of them is worth a reminder.
-    if (this.#parts.fleet.role === "regional") setupFaults.watch("rolled-back-rows", () => files.reminder);
-    if (files.fault !== undefined) setupFaults.look(); // Not even the first answer may say that all is well.
+    if (this.#parts.fleet.role === "regional") findings.watch("rolled-back-rows", () => files.reminder);
+    if (files.fault !== undefined) findings.look(); // Not even the first answer may say that all is well.
     return files;
   }
 
   #agentPort(): AgentPort {
     const { store, metrics } = this;
     const driver = this.#driver;
-    const { readers, userWrites, derivedTables, setupFaults } = this.#parts;
+    const { readers, userWrites, derivedTables, findings } = this.#parts;
     const start = { boot: this.#dataDir.identity.boot, hasSeeds: this.config.gossip.seeds.length > 0 };
     const lag = { reasons: () => whyUnready(waysOf(driver), start) };
     return {
@@ -328,7 +328,7 @@ export class Daemon {
       eviction: (node) => store.members.eviction(node),
       readiness: () => {
         const others = [...lag.reasons(), ...this.#tierReasons()];
-        return readinessOf(driver, store, others, setupFaults, this.#parts.shutOut(), this.#parts.security?.ended);
+        return readinessOf(driver, store, others, findings, this.#parts.shutOut(), this.#parts.security?.ended);
       },
       metrics: () => metrics.text(),
     };

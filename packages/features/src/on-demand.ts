@@ -38,7 +38,7 @@ export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => Foll
       const gaps = catalog.gaps().slice(0, NAMED_MAX);
       return gaps.length === 0 ? undefined : `answers for Prometheus and Consul's clients lack ${gaps.join(", ")}`;
     };
-    daemon.watchFault("partial-catalog", fault, PARTIAL_SECONDS);
+    daemon.watchFinding("partial-catalog", fault, PARTIAL_SECONDS);
     return { catalog, source: parts, untilLoaded: firstLoading(daemon, catalog) };
   };
   return () => (followed ??= follow());

@@ -229,7 +229,7 @@ export class AgentMetrics {
   }
 
   /** `severities` has all faults, and `found` the present ones. */
-  watchSetup(severities: Readonly<Record<string, string>>, found: () => { has(fault: string): boolean }): void {
+  watchFindings(severities: Readonly<Record<string, string>>, found: () => { has(fault: string): boolean }): void {
     new Gauge({
       name: "patina_setup_faults",
       help: "1 while this agent has a fault, by fault. GET /readyz describes it.",

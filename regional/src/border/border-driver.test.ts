@@ -64,7 +64,7 @@ const processOf = (onEvent: Daemon["onEvent"]): Daemon => {
     freshness: FRESH,
     members: () => [],
     onEvent,
-    watchFault: () => undefined,
+    watchFinding: () => undefined,
     confirmTime: () => undefined,
     log: { info: note("info"), warn: note("warn"), error: note("error") },
     credentials: undefined,

@@ -114,11 +114,11 @@ export class BorderDriver {
   }
 
   start(addressColumn = defaultEndpointRules.addressColumn): void {
-    this.#daemon.watchFault("unpublishable-apps", () => unpublishableText(this.#border.unpublishable));
+    this.#daemon.watchFinding("unpublishable-apps", () => unpublishableText(this.#border.unpublishable));
     // A region without routers may be a plain replicated database.
     const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.store.cluster.name).length > 0;
-    this.#daemon.watchFault("schema-without-apps", () => (hasRouters() ? this.#view.schemaFault : undefined));
-    this.#daemon.watchFault("unpublished-tables", () =>
+    this.#daemon.watchFinding("schema-without-apps", () => (hasRouters() ? this.#view.schemaFault : undefined));
+    this.#daemon.watchFinding("unpublished-tables", () =>
       hasRouters() ? this.#view.unpublishedTables(addressColumn) : undefined,
     );
     this.#daemon.onEvent((event) => {

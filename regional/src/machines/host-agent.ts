@@ -10,13 +10,13 @@ export interface HostAgent extends Pick<
   | "hasCaughtUpWith"
   | "hasSynced"
   | "lapses"
-  | "lookAtFault"
+  | "lookAtFinding"
   | "members"
   | "nodeId"
   | "now"
   | "onEvent"
   | "store"
-  | "watchFault"
+  | "watchFinding"
   | "write"
 > {
   /** Undefined for an agent without a certificate. */

@@ -41,7 +41,7 @@ export function addMoveRoutes(app: Hono, daemon: Daemon): void {
     if (!outcome.ok) throw outcome.error;
     return stateOf(daemon, step.table, step.id);
   });
-  daemon.watchFault("unfinished-moves", () => unfinishedText(daemon));
+  daemon.watchFinding("unfinished-moves", () => unfinishedText(daemon));
 }
 
 function stateOf({ store }: Daemon, table: string, id: string): GivenAnswer<typeof API.getMove> {

@@ -80,8 +80,8 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     onUpdate: watchView(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
   source.link.onStanding(() => (source.link.failure === undefined ? undefined : routers.noteFailure()));
-  daemon.watchFault("unreachable-routers", () => linkFault(source.link), FAILING_SECONDS);
-  daemon.watchFault("oversized-apps", () => parts.fault);
+  daemon.watchFinding("unreachable-routers", () => linkFault(source.link), FAILING_SECONDS);
+  daemon.watchFinding("oversized-apps", () => parts.fault);
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, ownRegion: daemon.store.cluster.name, isOff: () => false });
   const restartLog = async (path: string): Promise<void> => daemon.restartLogOf(path);

@@ -54,7 +54,7 @@ export class RegionFinder implements Witness {
   /** An empty agent waits for the first answer, or its timeout, before it serves and publishes. */
   async start(): Promise<void> {
     this.#daemon.onStop(() => this.#stopped.abort());
-    this.#daemon.watchFault("divided-region", () => this.#fault());
+    this.#daemon.watchFinding("divided-region", () => this.#fault());
     this.#daemon.onEvent(({ kind }) => {
       if (kind === "synced" && this.#others.isDoubted) setImmediate(() => this.#judgeAgain());
     });

@@ -38,24 +38,24 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
   const resume = `patina workers resume ${shellWord(self)}`;
   const region = store.cluster.name;
   const [renamed, abandoned] = [new WithMachines(daemon, vouching), new WithMachines(daemon, vouching)];
-  daemon.watchFault(
+  daemon.watchFinding(
     "silent-registrar",
     () => silentRegistrars(daemon, vouching) ?? silentClusters(daemon, workers, lifeCycle),
   );
-  daemon.watchFault("registrar-problems", () => {
+  daemon.watchFinding("registrar-problems", () => {
     const held = [...store.registrars.of(self), ...store.registrars.of(NO_WORKER).filter(({ boot }) => boot === self)];
     const problems = held.flatMap((it) => (isSilent(it) ? [] : reportIn(it.report).problems));
     return problems.length === 0
       ? undefined
       : `its registrar reports: ${named([...new Set(problems)], "; ", PROBLEMS_NAMED_MAX)}`;
   });
-  daemon.watchFault("removed-worker", () => {
+  daemon.watchFinding("removed-worker", () => {
     if (workers.isReplaced) return `${REPLACED}. ${RENAME}`;
     return vouching.orderFor(self) === "removed"
       ? `this worker was removed, so its machines get no traffic. Stop the host, or take it back: ${resume}`
       : undefined;
   });
-  daemon.watchFault("renamed-worker", () => {
+  daemon.watchFinding("renamed-worker", () => {
     const former = (): string[] =>
       store.workers.formerNames().flatMap(({ node, worker }) => (node === nodeId ? worker : []));
     const [name] = renamed.among(() => former().filter((worker) => workers.down.has(worker)));
@@ -63,7 +63,7 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
       ? undefined
       : `machines still have this worker's former name, and get no traffic. Register them again, then: patina workers remove ${shellWord(name)}`;
   });
-  daemon.watchFault("abandoned-rows", () => {
+  daemon.watchFinding("abandoned-rows", () => {
     if (!lifeCycle.isInCharge) return undefined;
     const awaitsDrop = (worker: string): boolean =>
       store.orders.of(WHOLE_REGION)["auto-remove"] !== undefined &&
@@ -77,13 +77,13 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
       : `workers that are gone still have rows, which get no traffic: ${named(names, ", ")}. Delete them with \`patina workers remove NAME\``;
   });
   watchHidden(daemon, workers, vouching, lifeCycle);
-  daemon.watchFault("unfinished-shutdown", () => {
+  daemon.watchFinding("unfinished-shutdown", () => {
     const sinceMs = Math.max(startedMs, store.orders.of(self).shutdown?.atMs ?? Infinity);
     return daemon.now().wallMs - sinceMs < SHUTDOWN_MS_MAX
       ? undefined
       : `this worker drained itself for a shutdown, and still runs without traffic: ${resume}`;
   });
-  daemon.watchFault("drained", () => {
+  daemon.watchFinding("drained", () => {
     const own = vouching.orderFor(self) === "drained" ? [`this worker is drained. To end that: ${resume}`] : [];
     const isTold = vouching.isRegionDrained && lifeCycle.isInCharge;
     const whole = isTold ? [`this region is drained. To end that: patina region resume --region ${region}`] : [];
@@ -95,27 +95,27 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
 export function watchOwnHost(daemon: HostAgent, vouching: Vouching, ownName: OwnName, ownReturn: OwnReturn): void {
   const { worker } = daemon.store.owners.self;
   const name = shellWord(worker);
-  daemon.watchFault("duplicate-worker", () => {
+  daemon.watchFinding("duplicate-worker", () => {
     const { dispute, runningNamesakes: others } = ownName;
     if (dispute !== undefined) return dispute.message === REPLACED ? undefined : `${dispute.message}. ${dispute.hint}`;
     return others.length === 0
       ? undefined
       : `node ${named(others, " and ")} also runs with the name ${name}. Stop one host, or give its worker another name`;
   });
-  daemon.watchFault("waiting-machines", () => {
+  daemon.watchFinding("waiting-machines", () => {
     const ids = vouching.formerHosts.waiting(worker).flatMap(({ id, isAutoRemoved }) => (isAutoRemoved ? [] : id));
     return ids.length === 0 || ownName.dispute !== undefined
       ? undefined
       : `machines of a former host with this worker's name get no traffic: ${named(ids, ", ")}. If they run here, write them again, or run \`patina workers resume ${name} --adopt\`. If not: patina workers remove ${name} --former`;
   });
-  daemon.watchFault("inherited-drain", () => {
+  daemon.watchFinding("inherited-drain", () => {
     const { drain, [`tenure/${daemon.nodeId}` as const]: tenure } = daemon.store.orders.of(worker);
     const isInherited = drain !== undefined && tenure !== undefined && drain.atMs < tenure.atMs;
     return isInherited && daemon.now().wallMs - tenure.atMs > INHERITED_MS_MAX
       ? `the name ${name} was drained before this host got it, so its machines get no traffic. To end that: patina workers resume ${name}. To keep it so, drain it again`
       : undefined;
   });
-  daemon.watchFault(
+  daemon.watchFinding(
     "dropped-rows",
     () =>
       ownReturn.failure &&
@@ -135,7 +135,7 @@ function watchHidden(daemon: HostAgent, workers: Workers, vouching: Vouching, li
     vouching.orderFor(worker) === undefined &&
     workers.nodesOf(worker).every((node) => members.isNodeEvicted(node)) &&
     workers.nodesOf(worker).some((node) => (members.deadBeforeEvictionMs(node) ?? 0) > UNASKED_AFTER_MS);
-  daemon.watchFault("hidden-machines", () => {
+  daemon.watchFinding("hidden-machines", () => {
     const names = lifeCycle.isInCharge ? hidden.among(() => [...workers.down.keys()].filter(isGuessed)) : [];
     return names.length === 0
       ? undefined
@@ -144,7 +144,7 @@ function watchHidden(daemon: HostAgent, workers: Workers, vouching: Vouching, li
   daemon.onEvent((event) => {
     if (event.kind !== "changed" || !event.rows.some(({ table }) => table === MEMBERS_TABLE_NAME)) return;
     hidden.forget();
-    daemon.lookAtFault("hidden-machines");
+    daemon.lookAtFinding("hidden-machines");
   });
 }
 

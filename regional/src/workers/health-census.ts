@@ -114,7 +114,7 @@ function reportChecks(daemon: Daemon, census: () => Census | undefined): void {
     machines: () => census()?.totals,
     failingApps: () => census()?.failingApps().length ?? 0,
   });
-  daemon.watchFault("failing-apps", () => {
+  daemon.watchFinding("failing-apps", () => {
     const apps = census()?.failingApps() ?? [];
     return apps.length === 0
       ? undefined

@@ -28,7 +28,7 @@ test("the command, the tunnel, the page and the metric agree on each finding's s
   // The judge finds the others itself, from facts that no agent reports.
   const names = (Object.keys(KINDS) as FindingName[]).filter((name) => name !== "unready-agent");
   let present: readonly FindingName[] = [];
-  for (const name of names) agent.daemon.watchFault(name, () => (present.includes(name) ? name : undefined));
+  for (const name of names) agent.daemon.watchFinding(name, () => (present.includes(name) ? name : undefined));
   const everywhere = async () => {
     const [readiness, report, metrics] = await Promise.all([
       client.call(API.getReadiness),

@@ -148,12 +148,12 @@ export class HostProcess implements HostAgent {
     for (const listener of this.#listeners) listener(event);
   }
 
-  watchFault(name: FindingName, text: () => string | undefined): void {
+  watchFinding(name: FindingName, text: () => string | undefined): void {
     this.#faults.set(name, text);
   }
 
   /** `problems` reads every finding anew. */
-  lookAtFault(): void {}
+  lookAtFinding(): void {}
 
   guardWrites(assert: (write: Write) => void): void {
     this.#assertMayWrite = assert;

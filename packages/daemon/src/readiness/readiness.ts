@@ -4,7 +4,7 @@ import type { AppError } from "@patina/base";
 import { KINDS, remedyIn } from "@patina/health";
 import type { SqliteStore } from "@patina/store";
 import type { AgentDriver } from "../agent-driver.js";
-import type { SetupFaults } from "../setup-faults/setup-faults.js";
+import type { ReportedFindings } from "../findings/reported-findings.js";
 
 const JOINING =
   "this agent is new, and waits for a member of its cluster. If that lasts, check gossip.seeds and their port. To found a new cluster, start another of its seeds, or make this agent its only seed";
@@ -13,7 +13,7 @@ export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,
   store: { readonly cluster: { readonly name: string }; readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> },
   otherReasons: readonly string[],
-  setup: Pick<SetupFaults, "found">,
+  reported: Pick<ReportedFindings, "found">,
   revoked?: AppError,
   certificateEnded?: string,
 ): Readiness {
@@ -33,7 +33,7 @@ export function readinessOf(
       : [`its certificate has expired at ${certificateEnded}, so other agents and HTTPS clients refuse it`];
   const reasons = [...expired, ...unsynced, ...joining, ...behind, ...otherReasons];
   const isUnconfirmed = driver.agent.isUnconfirmed;
-  const findings = [...setup.found].map(([name, text]) => {
+  const findings = [...reported.found].map(([name, text]) => {
     const [severity, , remedy, runbook] = KINDS[name];
     return { name, severity, text, remedy: remedyIn(store.cluster.name, remedy), runbook: `ops/${runbook}` };
   });

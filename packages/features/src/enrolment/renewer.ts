@@ -50,7 +50,7 @@ export class Renewer {
   /** The first round is at once: the host may have been down for weeks. */
   start(): void {
     this.#daemon.onStop(() => this.#stopped.abort());
-    this.#daemon.watchFault("failing-renewal", () => this.#fault());
+    this.#daemon.watchFinding("failing-renewal", () => this.#fault());
     void this.#follow();
   }
 

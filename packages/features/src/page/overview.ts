@@ -39,6 +39,6 @@ function watchDifferences(daemon: Daemon): (node: string) => boolean {
       foundMs.size === 0 ? undefined : daemon.members().find((it) => it.state === "alive" && differs(it.nodeId));
     return peer && `${peer.meta.api} has the same versions as this agent, but other rows, so no checkpoint is taken`;
   };
-  daemon.watchFault("differing-copies", text, MERGED_WITHIN_SECONDS);
+  daemon.watchFinding("differing-copies", text, MERGED_WITHIN_SECONDS);
   return differs;
 }

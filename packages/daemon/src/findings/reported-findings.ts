@@ -1,6 +1,6 @@
 /**
- * Reports faults that leave an agent ready, and would be found only when it is too late: those of its configuration, and items that were
- * left out so that they hold up no others. Each one is logged when it appears, and shown in `/readyz` and the metrics while it lasts.
+ * Keeps the findings that an agent reports about itself. They leave it ready, so nobody would notice them until it is too late.
+ * Each one is logged when it appears, and shown in `/readyz` and the metrics while it lasts.
  */
 import { originNode, usableApi } from "@patina/base";
 import type { FindingName } from "@patina/health";
@@ -14,15 +14,15 @@ import { datagramFault, stalledFault } from "./lag.js";
 import { waysOf } from "./ways.js";
 import { SharedAddress } from "./shared-address.js";
 
-export type FaultText = () => string | undefined;
+export type FindingText = () => string | undefined;
 
-export interface SetupFaultsOptions {
+export interface ReportedFindingsOptions {
   readonly self: string;
   readonly members: () => readonly Member[];
   /** Seeds that have not answered since the start. */
   readonly silentSeeds: () => readonly string[];
-  /** Other faults in words; undefined without one. A tier can add further ones with `watch`. */
-  readonly others: Partial<Record<FindingName, FaultText>>;
+  /** Other findings in words; undefined without one. A tier can add further ones with `watch`. */
+  readonly others: Partial<Record<FindingName, FindingText>>;
   readonly log: Pick<Logger, "warn" | "info">;
   readonly monotonicMs?: () => number;
 }
@@ -34,19 +34,19 @@ const OVERLOADED_AFTER_SECONDS = 30;
 /** A member that has just died is declared dead sooner. */
 const NO_DATAGRAMS_AFTER_SECONDS = 20;
 
-export class SetupFaults {
-  readonly #options: SetupFaultsOptions;
+export class ReportedFindings {
+  readonly #options: ReportedFindingsOptions;
   readonly #monotonicMs: () => number;
   readonly #beganMs: number;
   readonly #stopLooking: Stop;
   readonly #sharedAddress = new SharedAddress();
-  readonly #texts: Map<FindingName, FaultText>;
+  readonly #texts: Map<FindingName, FindingText>;
   #found: ReadonlyMap<FindingName, string> = new Map();
   #early: ReadonlyMap<FindingName, string> | undefined;
 
-  constructor(options: SetupFaultsOptions) {
+  constructor(options: ReportedFindingsOptions) {
     this.#options = options;
-    this.#texts = new Map(Object.entries(options.others) as [FindingName, FaultText][]);
+    this.#texts = new Map(Object.entries(options.others) as [FindingName, FindingText][]);
     this.watch("shared-address", () => this.#sharing());
     this.watch("silent-seeds", () => this.#silence());
     this.#monotonicMs = options.monotonicMs ?? ((): number => systemNow().monotonicMs);
@@ -54,13 +54,13 @@ export class SetupFaults {
     this.#stopLooking = everySeconds(1, () => this.look());
   }
 
-  /** The present faults, in words. */
+  /** The present findings, in words. */
   get found(): ReadonlyMap<FindingName, string> {
     return this.#early ?? this.#found;
   }
 
   /** A fault that every restart causes for a moment counts only after so many seconds. They are counted in looks, which a stall delays. */
-  watch(fault: FindingName, text: FaultText, afterSeconds = 0): void {
+  watch(fault: FindingName, text: FindingText, afterSeconds = 0): void {
     let looks = 0;
     this.#texts.set(fault, () => {
       const found = text();
@@ -109,7 +109,7 @@ export class SetupFaults {
 }
 
 /** Watches a running agent. */
-export function watchSetup(
+export function watchFindings(
   {
     gossip,
     api,
@@ -121,10 +121,10 @@ export function watchSetup(
         "separateStore" | "ownership" | "status" | "generations" | "clock" | "shutOut" | "upkeep" | "lostWrites"
       >
     | undefined,
-  log: SetupFaultsOptions["log"],
+  log: ReportedFindingsOptions["log"],
   agentStore?: AgentStore,
-): SetupFaults {
-  const faults = new SetupFaults({
+): ReportedFindings {
+  const findings = new ReportedFindings({
     self: gossip.advertise ?? gossip.address,
     members: () => driver.members(),
     silentSeeds: () => driver.membership.silentSeeds,
@@ -147,9 +147,9 @@ export function watchSetup(
     },
     log,
   });
-  faults.watch("overloaded-host", () => overloadFault(driver.slowdown), OVERLOADED_AFTER_SECONDS);
-  faults.watch("blocked-datagrams", () => datagramFault(waysOf(driver)), NO_DATAGRAMS_AFTER_SECONDS);
-  return faults;
+  findings.watch("overloaded-host", () => overloadFault(driver.slowdown), OVERLOADED_AFTER_SECONDS);
+  findings.watch("blocked-datagrams", () => datagramFault(waysOf(driver)), NO_DATAGRAMS_AFTER_SECONDS);
+  return findings;
 }
 
 function overloadFault(slowdown: number): string | undefined {

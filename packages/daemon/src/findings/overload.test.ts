@@ -2,7 +2,7 @@
 import { defaultAgentConfig } from "@patina/replication";
 import { afterEach, expect, test, vi } from "vitest";
 import { Region } from "../testing/region.js";
-import { watchSetup } from "./setup-faults.js";
+import { watchFindings } from "./reported-findings.js";
 
 let region: Region;
 afterEach(async () => region.close());
@@ -14,7 +14,7 @@ test("an overload that lasts is a finding, and a short one is none", async () =>
   region = await Region.of(1, { ...defaultAgentConfig, membership });
   const { driver } = await region.start(0);
   const log = { warn: () => undefined, info: () => undefined };
-  const faults = watchSetup({ gossip: { address: region.addressOf(0) }, api: {} }, driver, undefined, log);
+  const faults = watchFindings({ gossip: { address: region.addressOf(0) }, api: {} }, driver, undefined, log);
   faults.close(); // The test counts the seconds.
   await vi.waitFor(() => expect(driver.slowdown).toBeGreaterThan(1), { timeout: 30_000 });
   for (let second = 1; second <= 30; second++) faults.look();

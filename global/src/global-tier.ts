@@ -13,7 +13,7 @@ import { featureContext } from "./feature-context.js";
 import * as features from "./features.js";
 import { Doubts } from "./regions/doubts.js";
 import { introduceRouters } from "./regions/introductions.js";
-import { recordRegionOutages } from "./regions/outages.js";
+import { logContacts, recordRegionOutages } from "./regions/outages.js";
 import { Resolving } from "./placement/resolving.js";
 import { Reloads } from "./index/reloads.js";
 import { RibFiles } from "./index/rib-files.js";
@@ -122,9 +122,9 @@ function watchLeftOut(
   daemon: Daemon,
   { rib, borders, files }: { readonly rib: Rib; readonly borders: Borders; readonly files: RibFiles },
 ): void {
-  daemon.watchFault("unusable-authorities", () => borders.fault);
-  daemon.watchFault("unusable-switches", () => files.complaint);
-  daemon.watchFault("quarantined-rows", () => {
+  daemon.watchFinding("unusable-authorities", () => borders.fault);
+  daemon.watchFinding("unusable-switches", () => files.complaint);
+  daemon.watchFinding("quarantined-rows", () => {
     const { size } = rib.quarantine;
     if (size === 0) return undefined;
     return `placements ignore ${size} invalid rows of the index: \`patina quarantine list\` shows the reasons`;
@@ -148,6 +148,7 @@ function watchRegions(
   const lost = (): string[] =>
     expected().flatMap(({ region }) => (router.links.find(region)?.contact === "lost" ? region : []));
   watchLost(daemon, lost);
+  logContacts(daemon.log, router.links);
   recordRegionOutages(daemon, router.links, lost);
   const planIntroductions = introduceRouters(daemon, expected);
   borders.onRead(planIntroductions);
@@ -164,7 +165,7 @@ function watchLost(daemon: Daemon, lost: () => readonly string[]): void {
     if (names.length === 0) return undefined;
     return `this router counts ${names.join(", ")} as lost, and sends that traffic to other regions: check that most agents run there, and that routers reach their API`;
   };
-  daemon.watchFault("lost-region", text, REPORT_LOSS_AFTER_SECONDS);
+  daemon.watchFinding("lost-region", text, REPORT_LOSS_AFTER_SECONDS);
 }
 
 /** Creates the map, which is empty until it is loaded. */

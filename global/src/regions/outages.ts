@@ -1,6 +1,24 @@
-/** Tells the record of outages which regions this router has lost. */
+/** Tells the log and the record of outages which regions this router has lost. */
 import { type Daemon, recordOutages } from "@patina/daemon";
 import { defaultLinkConfig, type RegionLinks } from "@patina/view";
+
+const CONTACT_LINES = {
+  lost: "a region is lost, so other regions get its traffic",
+  returning: "a lost region answers again, and ranks last for a minute",
+  live: "a region has its traffic back",
+};
+
+/** A short loss raises no finding, but moves the region's traffic for over a minute. */
+export function logContacts(log: Daemon["log"], links: RegionLinks): void {
+  links.onRegion((region, link) => {
+    let known = link?.contact;
+    link?.onStanding(() => {
+      if (link.contact === known) return;
+      known = link.contact;
+      log[known === "lost" ? "warn" : "info"]({ region }, CONTACT_LINES[known ?? "live"]);
+    });
+  });
+}
 
 export function recordRegionOutages(daemon: Daemon, links: RegionLinks, lost: () => readonly string[]): void {
   // A router that has just started calls a region live before it has heard of it.

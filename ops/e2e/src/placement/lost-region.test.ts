@@ -77,4 +77,13 @@ test("a lost region comes last or is left out, also after restarts of the router
     .poll(async () => (await clientAt("fra-1").endpoints("web")).missing, SOON)
     .toMatchObject([{ region: "iad" }]);
   await expectLastAt("fra-1");
+  // A short loss raises no finding, so the log has to tell why the traffic has moved.
+  const told = () =>
+    fleet
+      .host("global-1")
+      .log()
+      .match(/(?<="region":"iad","msg":")a region [^,"]+/g);
+  await expect.poll(told, SOON).toEqual(["a region is lost", "a region is lost"]);
+  fleet.host("iad-1").thaw();
+  await expect.poll(() => told()?.at(-1), SOON).toBe("a region has its traffic back");
 });

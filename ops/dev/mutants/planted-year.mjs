@@ -70,6 +70,14 @@ export const PLANTED_YEAR = [
     complaint: /traffic: a request went to fra-\d, although iad is nearer/,
   },
   {
+    name: "year: the proxy is told of only one machine",
+    file: "packages/features/src/dns/answers.ts",
+    from: "this.#weighted(ordered, set.seats) : select(ordered, this.#recordsMax);",
+    to: "this.#weighted(ordered, set.seats) : select(ordered, 1);",
+    test: YEAR,
+    complaint: /traffic: iad-\d got none of/,
+  },
+  {
     name: "year: status names only the apps of lost regions",
     file: FLEET_APPS,
     from: "names.add(app);",

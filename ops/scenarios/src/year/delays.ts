@@ -6,6 +6,8 @@ export const DELAYS_MS = {
   death: 15_000,
   /** Until a silent region may count as lost. */
   loss: 9000,
+  /** Until a region that was lost has its traffic back. Routers rank it last for a minute. */
+  return: 70_000,
   /** Until answers are right again after an accident has ended, or the clocks have jumped. */
   recovery: 15_000,
   /** Until `patina status` fails while an answer is wrong. */

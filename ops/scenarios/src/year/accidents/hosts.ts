@@ -62,7 +62,7 @@ export function wrongClock(_: Scene, host: Host, rng: Rng): AtHost {
 }
 
 /** A snapshot of a worker starts on another host. The members accept the later agent, so the original is away for them, and they for it. */
-export function clone({ fleet }: Scene, host: Host): AtHost {
+export function clone({ fleet, verdicts }: Scene, host: Host): AtHost {
   let copy: Host | undefined;
   const away = whileAway(host);
   const allowance: Allowance = {
@@ -73,7 +73,9 @@ export function clone({ fleet }: Scene, host: Host): AtHost {
   };
   const end = async (): Promise<void> => {
     await copy?.cutPower();
-    await host.ready(1); // It restarts in order to take over.
+    // The original restarts in order to take over, but only once the members have declared the copy dead.
+    verdicts.allow(allowance)(DELAYS_MS.death + DELAYS_MS.recovery);
+    await host.ready(1); // One that has not noticed the copy yet is ready at once.
   };
   return { allowance, begin: () => (copy = fleet.clone(host)).launch(), end };
 }

@@ -42,7 +42,7 @@ export function cutHost(scene: Scene, rng: Rng): Happening {
 }
 
 /** Both sides keep the other's machines as last known, until the routers count the region as lost. */
-export function cutRegion({ fleet, blank }: Scene, rng: Rng): Happening {
+export function cutRegion({ fleet, blank, verdicts }: Scene, rng: Rng): Happening {
   const region = must(rng.pick(REGIONS), "a region");
   const isRecent = fromNowOn();
   const others = fleet.hosts().filter(({ cluster }) => cluster !== region);
@@ -55,7 +55,12 @@ export function cutRegion({ fleet, blank }: Scene, rng: Rng): Happening {
     },
   };
   const hosts = fleet.hosts(region);
-  return { to: region, allowance, out: machinesOn(fleet, hosts), ...dropping(fleet, hosts, { to: others }) };
+  const [cut, endSilence] = [dropping(fleet, hosts, { to: others }), verdicts.silence(region)];
+  const end = async (): Promise<void> => {
+    await cut.end();
+    endSilence();
+  };
+  return { to: region, allowance, out: machinesOn(fleet, hosts), begin: cut.begin, end };
 }
 
 /**

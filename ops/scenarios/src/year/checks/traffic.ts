@@ -40,13 +40,13 @@ export class Traffic {
         verdicts.fail("traffic", `${machine.worker.name} got none of ${PASSED_OVER_MAX} requests in a row`);
   }
 
-  /** The machines that must get requests. None while the nearest region may be lost, or may have lost most of its hosts. */
+  /** The machines that must get requests. None while the nearest region may be lost or returning, or may have lost most of its hosts. */
   #dueAt(sentMs: number): Machine[] {
     const { fleet, verdicts } = this.#world;
     const sinceMs = sentMs - DELAYS_MS.change;
     const lately = fleet.machines.lives(SERVED_APP).filter(({ endedMs }) => endedMs > sinceMs);
     const nearest = REGIONS.find((region) => lately.some(({ machine }) => machine.worker.cluster === region));
-    if (nearest === undefined || verdicts.allowancesAt(sinceMs).some(({ spills }) => spills === nearest)) return [];
+    if (nearest === undefined || verdicts.mayYield(nearest, sinceMs)) return [];
     const sure = sureMachines(this.#world, { app: SERVED_APP, through: "dns" }, sinceMs);
     const near = sure.filter(({ worker }) => worker.cluster === nearest);
     return 2 * near.length >= fleet.hosts(nearest).length ? near : [];

@@ -1,6 +1,7 @@
 /** Collects the promises that a year has seen broken, and the allowances that a present fault gives. */
 import { monotonicMs } from "@patina/system";
 import type { Host, Machine, Subject } from "@patina/testkit";
+import { DELAYS_MS } from "../delays.js";
 
 export type Check =
   | "rows"
@@ -69,6 +70,8 @@ export class Verdicts {
   readonly #breaks = new Map<Check, Set<string>>();
   /** With the time at which each ends. */
   readonly #allowances = new Map<Allowance, number>();
+  /** By region that the routers may have lost, when it must have its traffic back. */
+  readonly #returnsMs = new Map<string, number>();
   readonly #wrong = new Map<string, Wrong>();
   readonly #say: (line: string) => void;
 
@@ -104,6 +107,20 @@ export class Verdicts {
   endAllowances(): void {
     const nowMs = monotonicMs();
     for (const [allowance, endMs] of this.#allowances) this.#allowances.set(allowance, Math.min(endMs, nowMs));
+  }
+
+  /** The routers hear no agent of this region until the returned function is called. Its minute of return outlasts the episode. */
+  silence(region: string): () => void {
+    const lostMs = monotonicMs() + DELAYS_MS.loss;
+    return () => {
+      if (monotonicMs() > lostMs) this.#returnsMs.set(region, monotonicMs() + DELAYS_MS.return);
+    };
+  }
+
+  /** Whether the next region may get traffic although this one has healthy machines. */
+  mayYield(region: string, askedMs: number): boolean {
+    const isReturning = askedMs < (this.#returnsMs.get(region) ?? -Infinity);
+    return isReturning || this.allowancesAt(askedMs).some(({ spills }) => spills === region);
   }
 
   /** Notes the latest answer to a question, allowed or not: `status` must notice both. */

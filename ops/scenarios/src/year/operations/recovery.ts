@@ -44,6 +44,7 @@ export async function rollBack(scene: Scene, rng: Rng): Promise<void> {
   await patina(scene, "exec", ...where, "INSERT OR REPLACE INTO notes (id, note) VALUES (1, 'bad')");
   disturb(scene, region);
   const end = verdicts.allow(whileRestarting(fleet.hosts(region)));
+  const endSilence = verdicts.silence(region);
   let printed = "";
   await startBlank(
     scene,
@@ -51,6 +52,7 @@ export async function rollBack(scene: Scene, rng: Rng): Promise<void> {
     async () =>
       (printed = await patina(scene, "region", "rollback", ...where, "--to", checkpoint, "--reason", "bad data")),
   );
+  endSilence();
   const generation = ["--rollback", must(/generation (\d+)/.exec(printed)?.[1], "a generation")];
   await scene.calm();
   await patina(scene, "verify", ...where, "--within", "60");
@@ -74,11 +76,13 @@ export async function restore(scene: Scene, rng: Rng): Promise<void> {
     verdicts.allow(whileRestarting(hosts)),
     verdicts.allow({ ageless: ({ machine, changedMs }) => hosts.includes(machine.worker) && isLost(changedMs) }),
   ];
+  const endSilence = verdicts.silence(region);
   await fleet.loseDisks(region);
   ledger.mayLose(({ cluster }) => cluster === region, sinceMs);
   credentials.mayLose(region, sinceMs);
   if (rng.chance(0.5)) await patina(scene, "region", "restore", "--region", region, "--from", "latest");
   await startBlank(scene, hosts, async () => fleet.startAgents(region));
+  endSilence();
   await scene.calm();
   await patina(scene, "move", "--settle");
   await writeAgain(scene, hosts, isLost);

@@ -23,6 +23,7 @@ import { importProgress } from "./import-progress.js";
 import { Rejections } from "./import-rejections.js";
 import { destructive, type DestructiveFlags, planned } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
+import { onCtrlC } from "../operations/interruption.js";
 import { counted, note, print, renderTable, seconds } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 
@@ -130,11 +131,10 @@ async function importFile(table: string, file: string, options: ImportFlags): Pr
   const rejects = options.rejects === undefined ? undefined : new RejectsFile(options.rejects);
   const rejections = new Rejections(options.output);
   let isStopped = false;
-  const onInterrupt = (): void => {
+  const stopListening = onCtrlC(() => {
     isStopped = true; // The current request is still completed. A second Ctrl-C ends the process at once.
     input.destroy();
-  };
-  process.once("SIGINT", onInterrupt);
+  });
   const progress = importProgress(options.output, bytes);
   const beganMs = systemNow().monotonicMs;
   let last: LoadState = { line: options.skip, read: 0, changed: 0, rejected: 0 };
@@ -163,7 +163,7 @@ async function importFile(table: string, file: string, options: ImportFlags): Pr
     end("failed");
     throw unreadableFile(thrown, file);
   } finally {
-    process.removeListener("SIGINT", onInterrupt);
+    stopListening();
     input.destroy(); // An open pipe would keep the process alive.
   }
   end(isStopped ? "stopped" : "done");

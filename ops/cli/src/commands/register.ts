@@ -8,6 +8,7 @@ import { ConsulApi, keepClusterRegistered, keepRegistered, leave, leaveCluster, 
 import { Command, Option } from "commander";
 import { configDir } from "../contexts/contexts.js";
 import { localAgent } from "../contexts/local-agent.js";
+import { onCtrlC } from "../operations/interruption.js";
 import { note } from "../output.js";
 
 interface RegisterFlags {
@@ -211,7 +212,8 @@ function apiServerOf({ kubernetesApi }: RegisterFlags): string {
 
 function stopAtSignals(): AbortController {
   const stop = new AbortController();
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => stop.abort());
+  onCtrlC(() => stop.abort());
+  process.once("SIGTERM", () => stop.abort());
   return stop;
 }
 

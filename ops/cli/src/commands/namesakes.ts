@@ -51,6 +51,14 @@ export class Namesakes {
     return this.#named.flatMap((it) => (it.api === api && (worker ?? it.worker) === it.worker ? it.node : []));
   }
 
+  /** A file of agents goes on listing a worker that an operator has removed. Its silence is no fault. */
+  isRemoved(api: string): boolean {
+    const named = this.#named.filter((it) => it.api === api);
+    const stateOf = ({ worker, node }: Named): string | undefined =>
+      this.#workers.get(worker)?.hosts?.find((host) => host.node === node)?.state;
+    return named.length > 0 && named.every((it) => stateOf(it) === "removed");
+  }
+
   /** `name`, with the node and the address if another host has or had its worker's name. */
   label(name: string, node: string | undefined): string {
     const own = this.#named.find((it) => it.node === node);

@@ -41,19 +41,20 @@ export interface Seen {
   readonly up: readonly FleetAgent[];
 }
 
-/** `down` tells whether some or all agents are down, if `states` does not have them all. */
+/** `down` tells whether some or all agents are down, if `asked` does not have them all. */
 export async function lookAtCluster(
   fleet: Fleet,
   cluster: string,
-  states: readonly AgentState[],
+  asked: readonly AgentState[],
   down?: "some" | "all",
 ): Promise<Seen> {
   const having = (ready: boolean): FleetAgent[] =>
-    states.flatMap(({ of, readiness }) => (readiness?.ready === ready ? of : []));
+    asked.flatMap(({ of, readiness }) => (readiness?.ready === ready ? of : []));
   const up = [...having(true), ...having(false)];
   // The list of a large region's workers is long, so a healthy region is not asked for it.
-  const isWell = states.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
+  const isWell = asked.every(({ readiness, refusal }) => readiness?.ready === true && refusal === undefined);
   const namesakes = isWell || cluster === GLOBAL_CLUSTER ? new Namesakes() : await Namesakes.at(up);
+  const states = asked.filter(({ of, readiness }) => readiness !== undefined || !namesakes.isRemoved(of.api));
   const agents = states.map((state) => agentFacts(cluster, state, namesakes));
   const isAllDown = down === "all" || (up.length === 0 && states.length > 0);
   const [apps, ofAgents, ofMembers, ofStore, pendingRestore] = await Promise.all([

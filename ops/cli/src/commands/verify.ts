@@ -30,6 +30,7 @@ import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
 import { ghostRemedies } from "./ghosts.js";
 import { movesText } from "./moves-text.js";
+import { Namesakes } from "./namesakes.js";
 import { type CommonOptions, fleetOf, secondsIn, withCommon } from "./options.js";
 import { globalOption } from "./region-option.js";
 
@@ -130,8 +131,11 @@ async function check(cluster: string, agents: readonly FleetAgent[], options: Ve
   const isSettled = answers.length === 0 || isEqual(answers);
   const found = isSettled ? undefined : await lastingDifferences(answering, options.within * 1000);
   const differences = found?.buckets.length === 0 ? undefined : found;
-  const equal = answers.length === agents.length && differences === undefined;
-  return { cluster, equal, agents: digests, differences, scrubs };
+  const namesakes = answering.length === agents.length ? new Namesakes() : await Namesakes.at(answering);
+  const isExpected = agents.map((it) => answering.includes(it) || !namesakes.isRemoved(it.api));
+  const expected = <T>(all: readonly T[]): T[] => all.filter((_, i) => isExpected[i]);
+  const equal = answers.length === expected(agents).length && differences === undefined;
+  return { cluster, equal, agents: expected(digests), differences, scrubs: scrubs && expected(scrubs) };
 }
 
 /** With `--repair`, repairs every finding and returns those that a second scrub still has. */

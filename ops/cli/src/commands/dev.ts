@@ -1,11 +1,14 @@
 /** `patina dev`: runs a two-tier fleet with sample data on this host until Ctrl-C. */
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { AppError, EXIT } from "@patina/base";
-import { DEFAULT_DIR, findRouter, waitUntilConsistent } from "@patina/operator";
+import { DEFAULT_DIR, findRouter, type Fleet, waitUntilConsistent } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { DEFAULT_SHAPE } from "../dev/layout.js";
 import { LocalFleet } from "../dev/local-fleet.js";
+import { onCtrlC } from "../operations/interruption.js";
 import { note, printText, seconds } from "../output.js";
 import { Loader, startJobs } from "../workload/loader.js";
 import { SAMPLE, sampleFleet } from "../workload/sample.js";
@@ -83,7 +86,7 @@ async function dev(flags: DevFlags): Promise<void> {
   }
 }
 
-/** Loads the sample or the trace, then waits until all copies and the index agree. Returns the difference if they do not. */
+/** Loads the sample once, or replays the trace. Then it waits until all copies and the index agree. Returns the difference if they do not. */
 async function fill(
   fleet: LocalFleet,
   events: readonly TraceEvent[] | undefined,
@@ -92,16 +95,25 @@ async function fill(
 ): Promise<string | undefined> {
   const { fleet: file } = fleet.layout;
   if (events !== undefined) return replayTrace(file, events, speed);
+  // A second load would undo what the user has changed or deleted since.
+  const mark = join(fleet.layout.dir, `sample-${machines}.loaded`);
+  if (machines > 0 && !existsSync(mark)) {
+    await loadSample(file, machines);
+    writeFileSync(mark, "");
+  }
+  return waitUntilConsistent(file, await findRouter(file), SETTLE_WITHIN_MS);
+}
+
+async function loadSample(file: Fleet, machines: number): Promise<void> {
   const jobs = startJobs(sampleFleet(machines), Object.keys(file.regions));
   let written = 0;
   let told = 0;
-  await new Loader(file).write(machines === 0 ? [] : jobs, (count) => {
+  await new Loader(file).write(jobs, (count) => {
     written += count;
     if (written < told + 800 && written < jobs.length) return;
     told = written;
     note(pc.dim(`  ${written} of ${jobs.length} machines`));
   });
-  return waitUntilConsistent(file, await findRouter(file), SETTLE_WITHIN_MS);
 }
 
 function interruption(): { readonly promise: Promise<undefined>; readonly happened: boolean } {
@@ -111,7 +123,7 @@ function interruption(): { readonly promise: Promise<undefined>; readonly happen
       happened = true;
       resolve(undefined);
     };
-    process.once("SIGINT", stop);
+    onCtrlC(stop);
     process.once("SIGTERM", stop);
   });
   return {

@@ -29,14 +29,17 @@ async function start() {
 
 // In one transaction, so that no proxy sees an empty list. After an error the program ends, and its next start repairs the rows.
 const machines = await Promise.all(Array.from({ length: Number(count) }, start));
+const deletion = sql`DELETE FROM machines WHERE app = ${app} AND worker = ${worker}`;
 const { results } = await transact(patina, [
-  sql`DELETE FROM machines WHERE app = ${app} AND worker = ${worker}`,
+  deletion,
   ...machines.map(
     ({ id, address }) => sql`INSERT INTO machines (id, app, worker, state, address)
       VALUES (${id}, ${app}, ${worker}, 'started', ${address})`,
   ),
 ]);
 console.log(`started ${count} machines, in place of ${results[0].rows_affected}`);
+// Patina does not check these machines, so their rows would pass although they have ended.
+process.on("SIGINT", () => void transact(patina, [deletion]).then(() => process.exit()));
 
 for await (const rows of patina.live`SELECT id FROM machines WHERE app = ${app} AND worker = ${worker} AND state = 'stopped'`) {
   for (const { id: old } of rows) {

@@ -111,6 +111,8 @@ test(
     await expect.poll(scheduler.output).toContain(`replaced ${stopped} by `);
     const wanted = [...others, must(/ by (\S+)/.exec(scheduler.output())?.[1], "a new id")].sort().join();
     await until("the new machine serves in place of the old one", async () => (await answering()).join() === wanted);
+    await scheduler.stop("SIGINT");
+    expect((await iad.client.query("SELECT id FROM machines WHERE app = 'shop'")).rows).toEqual([["dead"]]);
     for (const name of ["proxy", "scheduler"])
       expect(readFileSync(join(EXAMPLES, `${name}.mjs`), "utf8").split("\n").length).toBeLessThanOrEqual(60);
   },

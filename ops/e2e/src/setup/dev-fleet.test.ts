@@ -86,32 +86,33 @@ describe("the guide's examples run as printed", () => {
     const { page, terminal } = open("../../README#Send traffic, and lose a worker", {
       "PATINA_ADDR=": "env PATINA_ADDR=",
       "node packages/client/examples/scheduler": `env PATINA_ADDR=${fleet.api("iad", 0)} node packages/client/examples/scheduler`,
+      " && sleep 12": "",
       " 8004": ` ${port}`,
       ":8004": `:${port}`,
       ".patina/iad/1/agent.toml": `'^[^ ]*node .*${join(dir, "fleet/iad/1/agent.toml")}'`,
     });
     for (const [command, ready] of [
       ["node", "started 3"],
-      ["PATINA_ADDR", "shop is at"],
+      ["PATINA_ADDR", "blog is at"],
     ] as const) {
       const program = terminal.follow(command);
       onTestFinished(async () => program.stop());
       await prints(program, ready);
     }
-    const isServed = async () => (await (await fetch(`http://127.0.0.1:${port}/`)).text()).startsWith("shop-");
+    const isServed = async () => (await (await fetch(`http://127.0.0.1:${port}/`)).text()).startsWith("blog-");
     await until("the proxy has the machines", isServed);
-    expect(await terminal.next("curl")).toMatch(/^shop-/);
+    expect(await terminal.next("curl")).toMatch(/^blog-/);
     await terminal.next("pkill -STOP");
     await until(
-      "shop is hurt",
-      async () => (await fleet.patina("apps", "list", "--health", "hurt")).stdout.includes("shop"),
+      "blog is hurt",
+      async () => (await fleet.patina("apps", "list", "--health", "hurt")).stdout.includes("blog"),
       SETTLES_WITHIN_MS,
     );
-    expect(await terminal.next("npx patina status", { npx: "! npx" })).toMatch(/shop[^]*iad-1/);
+    expect(await terminal.next("npx patina status", { npx: "! npx" })).toMatch(/blog[^]*iad-1/);
     expect(await terminal.next("npx patina apps explain")).toContain("its worker's agent does not answer");
     expect(await isServed()).toBe(true);
     await terminal.next("pkill -CONT");
-    await client("iad", 0).transact(["DELETE FROM machines WHERE app = 'shop'"]);
+    await client("iad", 0).transact(["DELETE FROM machines WHERE app = 'blog'"]);
     await until("the fleet is well", async () => (await fleet.patina("status")).status === 0, SETTLES_WITHIN_MS);
     expect(page.left).toEqual([]);
   });

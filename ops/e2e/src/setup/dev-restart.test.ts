@@ -54,15 +54,15 @@ afterAll(async () => {
 
 test("deleted rows of the sample stay deleted at the next start", LONG, async () => {
   const iad = new PatinaClient(must(readFleet(file).regions["iad"]?.[0], "an agent").api);
-  const count = async () => (await iad.query("SELECT 1 FROM machines WHERE worker = 'iad-1'")).rows.length;
-  expect(await count()).toBeGreaterThan(0);
-  await iad.transact(["DELETE FROM machines WHERE worker = 'iad-1'"]);
+  const ids = async () => (await iad.query("SELECT id FROM machines WHERE worker = 'iad-1' ORDER BY id")).rows;
+  const [deleted, ...kept] = await ids();
+  await iad.transact([["DELETE FROM machines WHERE id = ?", must(deleted, "a row of the sample")]]);
 
   await dev.stop("SIGINT");
   expect(await dev.ended).toMatchObject({ status: 0, stderr: expect.stringMatching(/stopped\n$/) });
 
   await start();
-  expect(await count()).toBe(0);
+  expect(await ids()).toEqual(kept);
 });
 
 test("`status` and `verify` no longer miss a removed worker that the fleet's file lists", LONG, async () => {

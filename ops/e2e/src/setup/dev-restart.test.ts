@@ -37,8 +37,6 @@ async function start(): Promise<void> {
     `${port}`,
     "--machines",
     "60",
-    "--hold-down",
-    "300",
   ]);
   await prints("Ctrl-C stops the fleet");
 }

@@ -207,6 +207,8 @@ class Year {
   async #audit(): Promise<void> {
     const { fleet, ledger, verdicts } = this.#world;
     await ledger.pause();
+    // Copies are also equal in the second between a returned worker's merge and the rewriting of its dropped rows.
+    await this.#observers.untilRight();
     for (const cluster of fleet.clusters) await fleet.untilEqual(cluster, WITHIN_MS);
     await ledger.audit(verdicts);
     await auditMachines(fleet, verdicts);

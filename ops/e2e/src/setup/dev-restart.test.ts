@@ -28,16 +28,7 @@ const prints = async (text: string) =>
   );
 
 async function start(): Promise<void> {
-  dev = startProgram(process.execPath, [
-    PATINA,
-    "dev",
-    "--dir",
-    dir,
-    "--base-port",
-    `${port}`,
-    "--machines",
-    "60",
-  ]);
+  dev = startProgram(process.execPath, [PATINA, "dev", "--dir", dir, "--base-port", `${port}`, "--machines", "60"]);
   await prints("Ctrl-C stops the fleet");
 }
 

@@ -102,3 +102,9 @@ describe("documentation refers only to things that exist", needs("git"), () => {
     expect(amiss("README.md", text)).toEqual([sentence]);
   });
 });
+
+test("the top level has only the agreed files and folders", needs("git"), () => {
+  const folders = ["packages", "regional", "global", "ops", "infra"];
+  const agreed = new Set([...folders, "package.json", "package-lock.json", "tsconfig.json", "README.md", "LICENSE"]);
+  expect(FILES.filter((path) => !path.startsWith(".") && !agreed.has(path.split("/")[0] ?? ""))).toEqual([]);
+});

@@ -1,9 +1,7 @@
 /**
  * The rules for all source files. Each rule is also shown to catch bad examples. A failure lists `file:line` and the remedy.
  */
-import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { needs } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { chanceComesFromEntropy, inputsComeThroughPrograms, timeComesFromTheClock } from "./tidy/ambient.js";
 import { twoWayFolders } from "./tidy/folders.js";
@@ -310,11 +308,3 @@ for (const { sentence, rule, bad, good } of HOUSE_RULES) {
 function complaints(rule: Rule, source: Source): string[] {
   return rule(source).map(({ line: at, say }) => `${source.path}:${at} ${say}`);
 }
-
-test("the top level has only the agreed files and folders", needs("git"), () => {
-  const root = fileURLToPath(new URL("../..", import.meta.url));
-  const tracked = spawnSync("git", ["ls-files"], { cwd: root, encoding: "utf8" }).stdout.split("\n");
-  const agreed =
-    /^(\.|(packages|regional|global|ops|infra)\/|(package(-lock)?\.json|tsconfig\.json|README\.md|LICENSE|)$)/;
-  expect(tracked.filter((path) => !agreed.test(path))).toEqual([]);
-});

@@ -207,7 +207,7 @@ class Year {
   async #audit(): Promise<void> {
     const { fleet, ledger, verdicts } = this.#world;
     await ledger.pause();
-    // Copies are also equal in the second between a returned worker's merge and the rewriting of its dropped rows.
+    // A returned worker first merges the deletion of its rows, and then writes them again. In between, all copies are equal too.
     await this.#observers.untilRight();
     for (const cluster of fleet.clusters) await fleet.untilEqual(cluster, WITHIN_MS);
     await ledger.audit(verdicts);

@@ -75,7 +75,7 @@ export function clone({ fleet, verdicts }: Scene, host: Host): AtHost {
     await copy?.cutPower();
     // The original restarts in order to take over, but only once the members have declared the copy dead.
     verdicts.allow(allowance)(DELAYS_MS.death + DELAYS_MS.recovery);
-    await host.ready(1); // One that has not noticed the copy yet is ready at once.
+    await host.ready(1); // This returns at once if the original has not noticed the copy yet.
   };
   return { allowance, begin: () => (copy = fleet.clone(host)).launch(), end };
 }

@@ -109,7 +109,10 @@ export class Verdicts {
     for (const [allowance, endMs] of this.#allowances) this.#allowances.set(allowance, Math.min(endMs, nowMs));
   }
 
-  /** The routers hear no agent of this region until the returned function is called. Its minute of return outlasts the episode. */
+  /**
+   * Notes that the routers hear no agent of this region, until the returned function is called. If they may have lost the region, it
+   * ranks last for a minute. That is no allowance, since allowances end with their episode.
+   */
   silence(region: string): () => void {
     const lostMs = monotonicMs() + DELAYS_MS.loss;
     return () => {

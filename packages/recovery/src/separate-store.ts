@@ -18,7 +18,7 @@ export interface SeparateStoreOptions {
 const LOOK_EVERY_MS = 30_000;
 /** In a larger cluster each member looks less often, since each look costs money. */
 const LOOKING_AT_ONCE = 15;
-/** Members take turns, so this agent's own checkpoints are among the newest from time to time. */
+/** Members take turns, so the newest checkpoint is at times this agent's own, and finding one does not show that the stores are the same. */
 const MISSED_FOR_MS = 10 * 60_000;
 
 export class SeparateStore {
@@ -51,6 +51,6 @@ export class SeparateStore {
   get fault(): string | undefined {
     if (this.#missing === undefined) return undefined;
     const { objects } = this.#options;
-    return `members took checkpoint ${this.#missing.checkpoint}, but ${objects.url} lacks it: all agents of a cluster need the same checkpoint.store. If they have it, the store has lost data (ops/runbooks/lost-bucket.md)`;
+    return `members took checkpoint ${this.#missing.checkpoint}, but ${objects.url} lacks it: all agents of a cluster need the same checkpoint.store. If they have it, the store has lost data (ops/runbooks/lost-bucket.md). This report ends once no checkpoint has been missing for ${MISSED_FOR_MS / 60_000} minutes`;
   }
 }

@@ -6,6 +6,12 @@ import { Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.js";
 
+/**
+ * Longer steps make every heartbeat look late, so a second agent publishes. The router then confirms no sole publisher, and no agent
+ * that asks it drops rows.
+ */
+const STEP_SECONDS_WITH_ONE_PUBLISHER = 4;
+
 let fleet: Fleet;
 let first: Host;
 let second: Host;
@@ -47,10 +53,10 @@ async function divide(from?: readonly Host[]): Promise<void> {
   );
 }
 
-async function skipUntil(seconds: number, isDone: () => Promise<boolean>): Promise<void> {
+async function skipUntil(seconds: number, isDone: () => Promise<boolean>, stepSeconds = 120): Promise<void> {
   await fleet.skip({ seconds });
   await expect
-    .poll(async () => (await isDone()) || fleet.skip({ seconds: 120 }), { ...SOON, interval: 2000 })
+    .poll(async () => (await isDone()) || fleet.skip({ seconds: stepSeconds }), { ...SOON, interval: 2000 })
     .toBe(true);
 }
 
@@ -71,7 +77,7 @@ async function isOverdue(at: Host, hosts: number): Promise<boolean> {
 }
 
 async function expectCalm(): Promise<void> {
-  await expect.poll(async () => fleet.patina("status"), { ...SOON, interval: 2000 }).toMatchObject({ status: 0 });
+  await expect.poll(async () => outputOf(fleet.patina("status")), { ...SOON, interval: 2000 }).toBeDefined();
   await fleet.untilEqual("iad", SOON.timeout);
 }
 
@@ -105,8 +111,9 @@ test("all is back after both have dropped the rows, and have forgotten that", as
       .slice(0, 1),
   );
   await skipUntil(
-    3 * 86_400,
+    3 * 86_400 + 660,
     async () => (await machineIds(first)).length === 6 && (await machineIds(lone)).length === 2,
+    STEP_SECONDS_WITH_ONE_PUBLISHER,
   );
   await skipUntil(
     3 * 3600,
@@ -116,6 +123,10 @@ test("all is back after both have dropped the rows, and have forgotten that", as
   await fleet.heal();
   await expectWhole();
   expect(await machineIds(first)).toHaveLength(8);
+  // The newest checkpoint may be one from the lone host's own store. An agent that misses it reports that for ten minutes.
+  await first.client.request("/v1/checkpoints", { method: "POST", timeoutMs: SOON.timeout });
+  await fleet.untilEqual("iad", SOON.timeout);
+  await fleet.skip({ seconds: 660 });
   // Rows are equal before the evicted members have enlisted again, and only a member's departure is recorded.
   await expectCalm();
 });

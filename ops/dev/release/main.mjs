@@ -6,7 +6,7 @@ import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fetchNode, NODES, prepareNode } from "./nodes.mjs";
-import { layOutDebian, packDebian, packNpm, writeChecksums } from "./packages.mjs";
+import { CHECKSUMS, layOutDebian, packDebian, packNpm, writeChecksums } from "./packages.mjs";
 import { out, root, run, say } from "./run.mjs";
 import { tryArm64 } from "./try-arm64.mjs";
 import { tryImage } from "./try-image.mjs";
@@ -92,12 +92,14 @@ if (!names.every((name) => STEPS.has(name))) {
   process.stderr.write(`usage: npm run release -- [${[...STEPS.keys()].join("] [")}]\n`);
   process.exit(2);
 }
+// Most steps pack anew, and a package whose trial has failed must not look released.
+rmSync(join(out, CHECKSUMS), { force: true });
 for (const name of names) {
   const dir = mkdtempSync(join(tmpdir(), "patina-release-"));
   try {
     await Promise.resolve(STEPS.get(name)(dir));
   } finally {
     rmSync(dir, { recursive: true, force: true });
-    writeChecksums(out); // Most steps pack anew, also those that fail.
   }
 }
+writeChecksums(out);

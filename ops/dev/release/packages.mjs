@@ -4,6 +4,7 @@ import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } f
 import { join } from "node:path";
 import { out, root, run } from "./run.mjs";
 
+export const CHECKSUMS = "SHA256SUMS";
 const HOME = "/usr/lib/patina/current";
 const { version, description } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
@@ -25,7 +26,7 @@ export function writeChecksums(dir) {
     .filter(isPackage)
     .sort()
     .map((name) => `${sumOf(name)}  ${name}\n`);
-  if (lines.length > 0) writeFileSync(join(dir, "SHA256SUMS"), lines.join(""));
+  if (lines.length > 0) writeFileSync(join(dir, CHECKSUMS), lines.join(""));
 }
 
 /** Returns the directory with the files of the Debian package. `node` is the directory of a release of Node. */

@@ -123,7 +123,7 @@ test("all is back after both have dropped the rows, and have forgotten that", as
   await fleet.heal();
   await expectWhole();
   expect(await machineIds(first)).toHaveLength(8);
-  // The newest checkpoint may be one from the lone host's own store. An agent that misses it reports that for ten minutes.
+  // The newest checkpoint may be one from the lone host's own store, and `separate-store` then lasts ten minutes.
   await first.client.request("/v1/checkpoints", { method: "POST", timeoutMs: SOON.timeout });
   await fleet.untilEqual("iad", SOON.timeout);
   await fleet.skip({ seconds: 660 });

@@ -122,7 +122,8 @@ test("a flipped bit in the delta with a revocation keeps a lost region waiting, 
 
   const status = await startAndWait();
   expect(status).toContain("patina region restore --region iad --from latest");
-  expect(status).toMatch(/iad +0 of 2 +\? +[^\n]* ago/);
+  // A fast computer gets here within a second or two of the last checkpoint.
+  expect(status).toMatch(/^iad +0 of 2 +\? +last checkpoint (just now|\d+ (s|min) ago)$/m);
   expect([await accepts(first, token), first.failures]).toEqual([false, []]);
 
   // `patina join` follows a start like this, while systemd holds it back.

@@ -174,6 +174,10 @@ test("an idle host writes nothing, although a check's output changes", needs("co
     Promise.all(["patina_writes_total", "patina_rows_changed_total"].map(async (name) => worker.metric(name)));
   const untilRuns = async (count: number): Promise<number> =>
     until("the check has run", () => readFileSync(runs).length >= count, 90_000);
+  // The registrar logs the failure before it tells the agent, which writes it once.
+  const reports = async (): Promise<string> =>
+    JSON.stringify((await worker.client.query("SELECT report FROM _patina_rows__patina_registrars")).rows);
+  await expect.poll(reports, SOON).toContain("check busy fails");
   await untilRuns(2);
   const before = await written();
   // The full size outlasts the registrar's regular pass over all rows.

@@ -30,7 +30,10 @@ test("an added host gets the region's rows, and the observer asks it too", async
   const host = await fleet.add("iad");
   await observer.untilRight();
   expect([host.name, await countAt(host, "web")]).toEqual(["iad-3", 4]);
-  await host.restart();
+  // A restart on a fast computer could fall between two of the observer's questions.
+  await host.stop();
+  await until("the observer misses it at both interfaces", () => observer.report().findings.length >= 2);
+  await host.start();
   expect((await observer.stop()).findings).toMatchObject([{ host: "iad-3" }, { host: "iad-3" }]);
 });
 

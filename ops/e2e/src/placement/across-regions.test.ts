@@ -226,7 +226,8 @@ describe("a query across regions", { timeout: 60_000 }, () => {
     expect(rowsOf(events)).toEqual(["fra q2", "iad q1"]);
     expect(events.at(-1)?.eoq).toMatchObject({ answered: ["fra", "iad"], missing: [] });
     expect(rowsOf(await queryAt("scope=region:iad", sql))).toEqual(["iad q1"]);
-    await until("both regions are indexed", async () => rowsOf(await queryAt("scope=app:asked", sql)).length === 2);
+    // The router refuses this query until its index has the app.
+    await expect.poll(async () => rowsOf(await queryAt("scope=app:asked", sql))).toEqual(["fra q2", "iad q1"]);
   });
 
   test("returns the other regions' rows if a region is down or too slow", async () => {

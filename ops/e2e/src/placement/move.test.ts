@@ -56,6 +56,8 @@ test("a machine moves to a worker of its region, of another one, and back", { ti
       `m-1 runs on ${to} in ${to.slice(0, 3)}. Stop it on its old worker.\n`,
     ]);
     const others = to.startsWith("iad") ? "lhr-1" : "iad-1";
+    // The old owner deletes the row, and that may be iad-2.
+    if (others === "iad-1") await fleet.untilEqual("iad");
     expect([await rowsIn(to, "m-1"), await rowsIn(others, "m-1")]).toEqual([[[to, address]], []]);
     await until("the router has it", async () => (await endpointsOf("web"))?.[0]?.host === address.split(":")[0]);
   }

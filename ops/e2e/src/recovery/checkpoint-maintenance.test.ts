@@ -67,8 +67,8 @@ test(
     const store = fileURLToPath(fleet.checkpoints);
     const proofs = readdirSync(join(store, "v1/iad/v", String(verified)));
     expect(proofs.filter((name) => !name.includes(base.by.node))).not.toEqual([]);
-    const beside = readdirSync(dirname(String(agents()[0]?.nodeDir)));
-    expect(beside.filter((name) => name.includes(".drill-"))).toEqual([]);
+    const leftovers = (): string[] => readdirSync(dirname(other.nodeDir)).filter((name) => name.includes(".drill-"));
+    await expect.poll(leftovers).toEqual([]);
     await taker.restart(SCHEDULED);
   },
 );

@@ -286,7 +286,8 @@ export class Daemon {
     findings.watch("salvaged-rows", () => files.fault);
     // Regions publish the rows of the global tier again, so none of them is worth a reminder.
     if (this.#parts.fleet.role === "regional") findings.watch("rolled-back-rows", () => files.reminder);
-    if (files.fault !== undefined) findings.look(); // Not even the first answer may say that all is well.
+    // Not even the first answer may say that all is well.
+    if ((files.fault ?? files.reminder) !== undefined) findings.look();
     return files;
   }
 

@@ -1,5 +1,5 @@
 /** Salvaged rows are reported until an operator replays or dismisses them. A replay keeps owners, and loses to newer writes. */
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Fleet, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -100,5 +100,15 @@ describe("salvaged rows", { timeout: 120_000 }, () => {
     expect(outcomesOf(await replay("--rollback", "3"))).toEqual({ status: 0, insert: 1, update: 1, newer: 2 });
     expect(await machines("c")).toEqual(["c2 iad-2 1", "c3 iad-1 1", "c4 iad-2 1", "c5 iad-2 7"]);
     expect(await outputOf(fleet.patina("status"))).not.toContain("salvage");
+  });
+
+  test("of a rollback are in an agent's first answer after its start", async () => {
+    const host = fleet.host("iad-1");
+    await host.stop();
+    const replaced = `${host.nodeDir}.replaced-by-generation-3`;
+    mkdirSync(replaced, { recursive: true });
+    write(replaced, "salvage.ndjson", line("d1", 1));
+    await host.start();
+    expect(await host.client.text("/metrics")).toContain('{fault="rolled-back-rows"} 1');
   });
 });

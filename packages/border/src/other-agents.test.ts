@@ -42,13 +42,23 @@ test.each([
   expect(others.rival).toBeUndefined();
 });
 
-test("a member that has taken turns at publishing, and has then said goodbye, is no rival", () => {
-  const [others, inTurn] = [new OtherAgents(false), { apis: ["self"], ageMs: 0, rival: "other" }];
-  const afterwards = { ...ALONE, left: new Set(["other"]) };
-  others.look(inTurn, { ...ALONE, apis: new Set(OTHERS.apis) }, 0);
-  others.look(inTurn, afterwards, 10_000);
+const IN_TURN = { apis: ["self"], ageMs: 0, rival: "other" };
+
+test("turns make no rival of a member that has gone within the last minute, however rarely this agent asks", () => {
+  const others = new OtherAgents(false);
+  others.look({ apis: ["other"], ageMs: 0 }, { ...ALONE, apis: new Set(OTHERS.apis) }, 0);
+  others.noteMet("other", 600_000);
+  others.noteMet("third", 601_000);
+  others.look(IN_TURN, ALONE, 659_999);
   expect(others.rival).toBeUndefined();
-  others.look(inTurn, afterwards, 70_000);
+  others.look(IN_TURN, ALONE, 660_000);
+  expect(others.rival).toBe("other");
+});
+
+test("a member that has just gone is a rival all the same, if this agent sees its heartbeats go on", () => {
+  const others = new OtherAgents(false);
+  others.noteMet("other", 0);
+  for (const atMs of [1000, 11_000]) others.look({ ...OTHERS, rival: "self" }, ALONE, atMs);
   expect(others.rival).toBe("other");
 });
 

@@ -15,8 +15,6 @@ export interface KnownHere {
   readonly apis: ReadonlySet<string>;
   /** The data names members that are not here, so it is older than the present ones. */
   readonly hasPast: boolean;
-  /** The APIs of the members that have said goodbye. */
-  readonly left?: ReadonlySet<string>;
 }
 
 /** Empty agents take a region for lost after this silence, and found it anew. */
@@ -37,7 +35,7 @@ export class OtherAgents {
   isDoubted = false;
   #isUnproven: boolean;
   #rival: { readonly api: string; readonly sinceMs: number; beatMs: number } | undefined;
-  /** By API, the last look of the past minute at which its agent was a live member here. */
+  /** By API, when its agent last came or went here. Older entries than a minute are dropped. */
   readonly #metMs = new Map<string, number>();
   #lookedMs = 0;
   #undividedAtMs = -Infinity;
@@ -50,8 +48,14 @@ export class OtherAgents {
     return this.#isUnproven;
   }
 
+  /** Call it when a member comes, or a live one goes. */
+  noteMet(api: string, nowMs: number): void {
+    for (const met of this.#metMs.keys()) if (!this.#isMetLately(met, nowMs)) this.#metMs.delete(met);
+    this.#metMs.set(api, nowMs);
+  }
+
   /** `region` is undefined if the router knows no heartbeat of this generation. */
-  look(region: RegionAtRouter | undefined, { apis, hasPast, left }: KnownHere, nowMs: number): void {
+  look(region: RegionAtRouter | undefined, { apis, hasPast }: KnownHere, nowMs: number): void {
     this.strangers = region?.apis.filter((api) => !apis.has(api)) ?? [];
     const ageMs = region?.ageMs ?? Infinity;
     this.#isUnproven &&= !hasPast && this.strangers.length > 0 && ageMs < LOST_AFTER_MS;
@@ -61,10 +65,8 @@ export class OtherAgents {
     const isSole = api !== undefined && apis.has(api) && (region?.solePublisherMs ?? Infinity) >= SOLE_PUBLISHER_MS_MIN;
     this.#undividedAtMs = isSole ? nowMs : -Infinity;
     this.#lookedMs = nowMs;
-    for (const met of apis) this.#metMs.set(met, nowMs);
-    for (const [met, atMs] of this.#metMs) if (nowMs - atMs > REMEMBERED_MS) this.#metMs.delete(met);
-    // Agents also take turns when they restart. One that was here and has just said goodbye is on no other side.
-    const isApart = (it = ""): boolean => !apis.has(it) && !(left?.has(it) === true && this.#metMs.has(it));
+    // A publisher that restarts, and then stops or crashes, has also taken turns. So turns prove nothing about one that was just here.
+    const isApart = (it = ""): boolean => !apis.has(it) && !this.#isMetLately(it, nowMs);
     const named = region?.rival === undefined ? undefined : [region.rival, api].find((it) => isApart(it));
     if (named !== undefined) this.#rival = { api: named, sinceMs: -Infinity, beatMs: nowMs };
     if (named !== undefined || api === undefined || apis.has(api)) return;
@@ -82,5 +84,9 @@ export class OtherAgents {
     if (this.#rival === undefined) return undefined;
     const { api, sinceMs, beatMs } = this.#rival;
     return beatMs > sinceMs + MARGIN_MS && this.#lookedMs - beatMs < REMEMBERED_MS ? api : undefined;
+  }
+
+  #isMetLately(api: string, nowMs: number): boolean {
+    return nowMs - (this.#metMs.get(api) ?? -Infinity) < REMEMBERED_MS;
   }
 }

@@ -34,6 +34,8 @@ const regionsDocument = z.object({
 });
 const membersDocument = z.object({ cluster: z.object({ name: z.string() }), self: z.object({ address: z.string() }) });
 
+const isLive = (state: string | undefined): boolean => state === "alive" || state === "suspect";
+
 export class RegionFinder implements Witness {
   readonly #daemon: Daemon;
   readonly #routers: Routers;
@@ -55,8 +57,11 @@ export class RegionFinder implements Witness {
   async start(): Promise<void> {
     this.#daemon.onStop(() => this.#stopped.abort());
     this.#daemon.watchFinding("divided-region", () => this.#fault());
-    this.#daemon.onEvent(({ kind }) => {
-      if (kind === "synced" && this.#others.isDoubted) setImmediate(() => this.#judgeAgain());
+    this.#daemon.onEvent((event) => {
+      if (event.kind === "synced" && this.#others.isDoubted) setImmediate(() => this.#judgeAgain());
+      if (event.kind !== "member" || !(isLive(event.member.state) || isLive(event.previous))) return;
+      const api = usableApi(event.member.meta.api);
+      if (api !== undefined) this.#others.noteMet(api, systemNow().monotonicMs);
     });
     if (this.#others.isUnproven) await this.#look();
     void this.#follow();
@@ -132,10 +137,7 @@ export class RegionFinder implements Witness {
   #judge(region: RegionAtRouter | undefined): void {
     if (this.#stopped.signal.aborted) return;
     const { isDoubted } = this.#others;
-    const left = new Set(
-      this.#daemon.members().flatMap(({ state, meta }) => (state === "left" ? (usableApi(meta.api) ?? []) : [])),
-    );
-    this.#others.look(region, { ...this.#known(), left }, systemNow().monotonicMs);
+    this.#others.look(region, this.#known(), systemNow().monotonicMs);
     if (isDoubted !== this.#others.isDoubted) this.#daemon.joining.doubt(!isDoubted);
   }
 
@@ -152,9 +154,7 @@ export class RegionFinder implements Witness {
   #known(): KnownHere {
     const { store, apiUrl, nodeId } = this.#daemon;
     const enlisted = new Set(store.members.roster()).add(nodeId);
-    const live = this.#daemon
-      .members()
-      .filter((it) => (it.state === "alive" || it.state === "suspect") && enlisted.has(it.nodeId));
+    const live = this.#daemon.members().filter((it) => isLive(it.state) && enlisted.has(it.nodeId));
     const apis = new Set([apiUrl, ...live.map(({ meta }) => meta.api)].flatMap((api) => usableApi(api) ?? []));
     return { apis, hasPast: enlisted.size + store.members.evicted().length > live.length + 1 };
   }

@@ -17,6 +17,7 @@ import {
 } from "@patina/testkit";
 import { costOf } from "../meters/cost.js";
 import { cpuMsOf, endedChildrenMs } from "../meters/process-tree.js";
+import { untilQuiet } from "../meters/quiet.js";
 import { type Figure, figure } from "../report.js";
 import { configText } from "../subjects/machines.js";
 import { AS_ADDED } from "../subjects/users-region.js";
@@ -35,7 +36,6 @@ const COMMANDS = 20;
 const IN_FLIGHT = 64;
 const CHANGES_A_SECOND = 50;
 const WRITE_BACK_MS = 6000;
-const QUIET_MS_A_SECOND = 100;
 const [BY_KEY, BY_INDEX] = ["a write by key", "a write by an index"];
 
 type Results = Map<string, readonly [value: number, unit: string]>;
@@ -197,11 +197,7 @@ class Run {
   }
 
   async #untilQuiet(): Promise<number> {
-    for (;;) {
-      const beforeMs = this.#cpuMs();
-      await delay(1000);
-      if (this.#cpuMs() - beforeMs <= QUIET_MS_A_SECOND) return beforeMs;
-    }
+    return untilQuiet(() => this.#cpuMs());
   }
 
   /** Of the agents, their processes and the commands, also those that have ended. */

@@ -21,6 +21,8 @@ import { SqliteStore } from "@patina/store";
 import { newDbId, systemNow } from "@patina/system";
 import { Fleet, type Host, until } from "@patina/testkit";
 import { latenciesWhile } from "../load/steady-writes.js";
+import { cpuMsOf } from "../meters/process-tree.js";
+import { untilQuiet } from "../meters/quiet.js";
 import { type Figure, figure, figureAlone } from "../report.js";
 import { percentile, secondsOf } from "../rounds.js";
 import { configText } from "../subjects/machines.js";
@@ -32,6 +34,8 @@ const QUICK = { rows: 50_000, writesMs: 4000 };
 const ROWS_PER_COMMIT = 500;
 const TAKEN_WITHIN_MS = 1_800_000;
 const WRITES_PER_SECOND = 200;
+/** A delta has whole rows, so its rows should take no more room than they do in a base. */
+const DELTA_PERCENT_MAX = 1;
 const MIB = 2 ** 20;
 const WHAT = {
   fetch: "fetch and unpack",
@@ -49,6 +53,7 @@ export async function checkpointLargeSuite({ isQuick, rng }: SuiteOptions): Prom
     const objects = openObjectStore(fleet.checkpoints, { wallMs: () => systemNow().wallMs });
     await host.start();
     await firstBase(objects);
+    await untilQuiet(() => cpuMsOf(host.pid));
     const writes = { url: host.plainApi, perSecond: WRITES_PER_SECOND };
     const quiet = await latenciesWhile(writes, () => delay(writesMs));
     const rssBefore = host.rssBytes();
@@ -63,9 +68,9 @@ export async function checkpointLargeSuite({ isQuick, rng }: SuiteOptions): Prom
       tookS = await secondsOf(async () => (base = await take()));
     });
     clearInterval(watching);
-    const delta = await deltaOf(host, objects, rows, rng);
+    const deltas = await deltasOf(host, objects, rows, rng);
     const baseStored = storedBytes(must(base, "a base"));
-    const changed = storedBytes(delta);
+    const changed = deltas.reduce((sum, delta) => sum + storedBytes(delta), 0);
     await host.kill();
     return [
       figure({ name: `database of ${rows.toLocaleString("en-US")} rows`, unit: "MiB", values: [bytes / MIB] }),
@@ -82,7 +87,7 @@ export async function checkpointLargeSuite({ isQuick, rng }: SuiteOptions): Prom
       figure({ name: "base, as stored", unit: "MiB", values: [baseStored / MIB] }),
       figureAlone(
         { name: "delta of 1 % of the rows, of a base", unit: "%", values: [(100 * changed) / baseStored] },
-        { of: "value", atMost: 0.1 },
+        { of: "value", atMost: DELTA_PERCENT_MAX },
       ),
       ...(await restoreFigures(objects, fleet.dir)),
     ];
@@ -126,8 +131,9 @@ async function firstBase(objects: ObjectStore): Promise<void> {
   );
 }
 
-/** Changes a hundredth of the rows, and returns the delta that the agent then takes on its own. */
-async function deltaOf(host: Host, objects: ObjectStore, rows: number, rng: Rng): Promise<Manifest> {
+/** Changes a hundredth of the rows, and returns the deltas that the agent takes of them. The schedule decides how many these are. */
+async function deltasOf(host: Host, objects: ObjectStore, rows: number, rng: Rng): Promise<Manifest[]> {
+  const earlier = new Set((await currentChain(host, objects)).map(({ id }) => id));
   const changed = Math.floor(rows / 100);
   for (let at = 0; at < changed; at += ROWS_PER_COMMIT) {
     const updates = Array.from({ length: Math.min(ROWS_PER_COMMIT, changed - at) }, () => {
@@ -138,14 +144,18 @@ async function deltaOf(host: Host, objects: ObjectStore, rows: number, rng: Rng)
     });
     await host.client.transact(updates);
   }
-  const digest = async (): Promise<string> => (await host.digest()).digest;
-  let newest: Manifest | undefined;
+  return (await currentChain(host, objects)).filter(({ id }) => !earlier.has(id));
+}
+
+/** The newest chain, once it has all of the agent's rows. */
+async function currentChain(host: Host, objects: ObjectStore): Promise<readonly Manifest[]> {
+  let chain: readonly Manifest[] = [];
   const hasAll = async (): Promise<boolean> => {
-    newest = (await readChain(objects, "iad", "latest")).at(-1);
-    return newest?.level !== "base" && newest?.digest === (await digest());
+    chain = await readChain(objects, "iad", "latest");
+    return chain.at(-1)?.digest === (await host.digest()).digest;
   };
-  await until("a delta has all changes", hasAll, TAKEN_WITHIN_MS);
-  return must(newest, "a checkpoint");
+  await until("a checkpoint has all changes", hasAll, TAKEN_WITHIN_MS);
+  return chain;
 }
 
 /** Restores the checkpoint to a new data directory, and measures each phase. */

@@ -18,6 +18,7 @@ import {
 import { askedWhile } from "../../load/steady-questions.js";
 import { MachinePuts } from "../../machine-puts.js";
 import { cpuMsOf } from "../../meters/process-tree.js";
+import { untilQuiet } from "../../meters/quiet.js";
 import { configText } from "../../subjects/machines.js";
 import { endpointsPath } from "../resolve/apps.js";
 import { askedApps, type Case, machineOf, writeSteadily, WRITES_A_SECOND } from "./cases.js";
@@ -26,7 +27,6 @@ import type { Outcome } from "./suite.js";
 const ROWS_PER_TRANSACTION = 1000;
 const BULK_TRANSACTIONS_A_SECOND = 6;
 const WITHIN_MS = 300_000;
-const QUIET_MS_A_SECOND = 100;
 
 export interface PatinaOptions {
   /** The directory of an earlier release; undefined for today's programs. */
@@ -85,7 +85,7 @@ class BusyRegion {
     const asked = this.#asked;
     await this.#setDisk(it.syncMs);
     const work = await this.#prepare(it);
-    await this.#untilQuiet();
+    await untilQuiet(() => cpuMsOf(...this.#fleet.hosts().flatMap((host) => (host.isRunning ? host.pid : []))));
     const questions = {
       dns: { address: asked.dns, names: askedApps.map((app) => `${app}.${DNS_DOMAIN}`) },
       http: { url: asked.plainApi, paths: askedApps.map(endpointsPath) },
@@ -158,11 +158,6 @@ class BusyRegion {
     host.launch();
     await untilReady(host);
     this.#syncMs = syncMs;
-  }
-
-  async #untilQuiet(): Promise<void> {
-    const usedMs = (): number => cpuMsOf(...this.#fleet.hosts().flatMap((host) => (host.isRunning ? host.pid : [])));
-    for (let beforeMs = -Infinity; usedMs() - beforeMs > QUIET_MS_A_SECOND; await delay(1000)) beforeMs = usedMs();
   }
 
   #block(from: number, host: Host): object[] {

@@ -35,7 +35,7 @@ export class OtherAgents {
   isDoubted = false;
   #isUnproven: boolean;
   #rival: { readonly api: string; readonly sinceMs: number; beatMs: number } | undefined;
-  /** By API, when its agent last came or went here. Older entries than a minute are dropped. */
+  /** By API, when its agent last came or went here. Entries older than a minute are dropped. */
   readonly #metMs = new Map<string, number>();
   #lookedMs = 0;
   #undividedAtMs = -Infinity;

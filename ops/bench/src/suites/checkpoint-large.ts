@@ -34,8 +34,6 @@ const QUICK = { rows: 50_000, writesMs: 4000 };
 const ROWS_PER_COMMIT = 500;
 const TAKEN_WITHIN_MS = 1_800_000;
 const WRITES_PER_SECOND = 200;
-/** A delta has whole rows, so its rows should take no more room than they do in a base. */
-const DELTA_PERCENT_MAX = 1;
 const MIB = 2 ** 20;
 const WHAT = {
   fetch: "fetch and unpack",
@@ -87,7 +85,7 @@ export async function checkpointLargeSuite({ isQuick, rng }: SuiteOptions): Prom
       figure({ name: "base, as stored", unit: "MiB", values: [baseStored / MIB] }),
       figureAlone(
         { name: "delta of 1 % of the rows, of a base", unit: "%", values: [(100 * changed) / baseStored] },
-        { of: "value", atMost: DELTA_PERCENT_MAX },
+        { of: "value", atMost: 0.1 },
       ),
       ...(await restoreFigures(objects, fleet.dir)),
     ];

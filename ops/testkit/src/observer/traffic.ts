@@ -40,19 +40,58 @@ function whyWrongRegion(loads: readonly Load[], steady: readonly Machine[], trut
   return `traffic goes to ${used.join(" and ")}, although ${nearestFirst[due]} is nearer`;
 }
 
-/** In an answer that has room for only some machines, those of each weight stand in for all of that weight. */
+/**
+ * Checks that each region's traffic is divided by the machines' weights. If an answer has room for only some machines, those that it lists
+ * share the traffic of all machines with the same weight.
+ *
+ * The totals are added up once, because the observer runs this for every answer about an app that may have thousands of machines.
+ */
 function whyWrongShare(loads: readonly Load[], steady: readonly Machine[]): string | undefined {
-  const weightOf = (machines: readonly Machine[]): number => machines.reduce((sum, it) => sum + (it.weight ?? 1), 0);
+  const shareOfRegion = new Totals(regionOf);
+  const weightOfRegion = new Totals(regionOf);
+  const weightOfEquals = new Totals(regionAndWeightOf);
+  const listedEquals = new Totals(regionAndWeightOf);
+  for (const machine of steady) {
+    weightOfRegion.add(machine, weightOf(machine));
+    weightOfEquals.add(machine, weightOf(machine));
+  }
   for (const { machine, share } of loads) {
-    const isNeighbour = (other: Machine): boolean => regionOf(other) === regionOf(machine);
-    const isEqual = (other: Machine): boolean => isNeighbour(other) && other.weight === machine.weight;
-    const ofRegion = loads.reduce((sum, it) => sum + (isNeighbour(it.machine) ? it.share : 0), 0);
-    const ofEquals = (ofRegion * weightOf(steady.filter(isEqual))) / weightOf(steady.filter(isNeighbour));
-    const due = ofEquals / loads.filter((it) => isEqual(it.machine)).length;
+    shareOfRegion.add(machine, share);
+    listedEquals.add(machine, 1);
+  }
+  for (const { machine, share } of loads) {
+    const shareOfEquals = (shareOfRegion.of(machine) * weightOfEquals.of(machine)) / weightOfRegion.of(machine);
+    const due = shareOfEquals / listedEquals.of(machine);
     if (Math.abs(share - due) > SHARE_TOLERANCE)
       return `${machine.id} gets ${percent(share)} instead of ${percent(due)}`;
   }
   return undefined;
+}
+
+/** Adds up a number for each group of machines. */
+class Totals {
+  readonly #groupOf: (machine: Machine) => string;
+  readonly #byGroup = new Map<string, number>();
+
+  constructor(groupOf: (machine: Machine) => string) {
+    this.#groupOf = groupOf;
+  }
+
+  add(machine: Machine, amount: number): void {
+    this.#byGroup.set(this.#groupOf(machine), this.of(machine) + amount);
+  }
+
+  of(machine: Machine): number {
+    return this.#byGroup.get(this.#groupOf(machine)) ?? 0;
+  }
+}
+
+function weightOf({ weight }: Machine): number {
+  return weight ?? 1;
+}
+
+function regionAndWeightOf(machine: Machine): string {
+  return `${regionOf(machine)} ${weightOf(machine)}`;
 }
 
 function regionOf({ worker }: Machine): string {

@@ -37,7 +37,7 @@ export {
 } from "./edit-image.js";
 export type { CheckpointNote, CheckpointNotes } from "./tables/checkpoint-notes.js";
 export { DEFAULT_DELTA_LIMITS, type Delta, type DeltaLimits, readDelta, takeDelta } from "./files/delta.js";
-export { becomeImage, type ImageFacts, scrubImage, takeImage } from "./files/image.js";
+export { becomeImage, type ImageFacts, leastImageBytes, scrubImage, takeImage } from "./files/image.js";
 export { countBeyond, salvage, type SalvagedRow } from "./files/salvage.js";
 export { generationIn } from "./files/identity.js";
 export { type FleetMark, fleetMarkIn, markFleet } from "./files/fleet-mark.js";

@@ -8,11 +8,14 @@ import { exists } from "./durable-file.js";
 /** Left free for the database and its log, which grow meanwhile. */
 const RESERVE_BYTES = 64 << 20;
 
-/** Throws `disk-full` unless the file system of `directory`, which need not exist yet, has room for `bytes` and a reserve. */
-export async function assertDiskSpace(directory: string, bytes: number): Promise<void> {
+/**
+ * Throws `disk-full` unless the file system of `directory`, which need not exist yet, has room for `bytes` and a reserve. Returns the
+ * most that a copy could use without touching the reserve.
+ */
+export async function assertDiskSpace(directory: string, bytes: number): Promise<number> {
   if (!(await exists(directory))) return assertDiskSpace(dirname(directory), bytes);
   const free = freeBytes(await statfs(directory));
-  if (free >= bytes + RESERVE_BYTES) return;
+  if (free >= bytes + RESERVE_BYTES) return free - RESERVE_BYTES;
   const [needed, there] = [bytes + RESERVE_BYTES, free].map((it) => Math.ceil(it / 2 ** 20));
   throw new AppError("disk-full", `a copy needs ${needed} MiB on the disk of ${directory}, and ${there} MiB are free`, {
     hint: "Free space there, or take and verify checkpoints on a member with more space.",

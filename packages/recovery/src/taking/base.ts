@@ -14,6 +14,8 @@ export interface BaseRequest {
   readonly databasePath: string;
   /** Where to put the temporary image. The file must not exist. */
   readonly imagePath: string;
+  /** The disk space that the image may use. */
+  readonly roomBytes: number;
   readonly taker: Taker;
 }
 
@@ -23,7 +25,7 @@ export async function takeBase(objects: ObjectStore, request: BaseRequest): Prom
   // A store that is down now costs no image, and one that has answered is waited for if it goes down later.
   await objects.now();
   const pace = new Pace(databasePath);
-  const image = await pacedImage(databasePath, imagePath, pace);
+  const image = await pacedImage(request, pace);
   if (!image.isWhole) {
     throw new AppError("not-ready", "this agent is still catching up: its data is incomplete", {
       hint: "Take the checkpoint on another agent, or again in a moment.",
@@ -49,15 +51,16 @@ export async function takeBase(objects: ObjectStore, request: BaseRequest): Prom
  * Flushes and rests after each slice. Otherwise the kernel would write everything to disk at once, and the agent's own writes
  * would wait behind it.
  */
-async function pacedImage(databasePath: string, imagePath: string, pace: Pace): Promise<ImageFacts> {
+async function pacedImage({ databasePath, imagePath, roomBytes }: BaseRequest, pace: Pace): Promise<ImageFacts> {
   const resting = new Int32Array(new SharedArrayBuffer(4));
   let image: number | undefined;
+  const flushAndRest = (bytes: number): void => {
+    image ??= openSync(imagePath, "r");
+    fdatasyncSync(image);
+    Atomics.wait(resting, 0, 0, pace.restMs(bytes));
+  };
   try {
-    return await takeImage(databasePath, imagePath, (bytes) => {
-      image ??= openSync(imagePath, "r");
-      fdatasyncSync(image);
-      Atomics.wait(resting, 0, 0, pace.restMs(bytes));
-    });
+    return await takeImage(databasePath, imagePath, flushAndRest, roomBytes);
   } finally {
     if (image !== undefined) closeSync(image);
   }

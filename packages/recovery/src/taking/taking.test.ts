@@ -43,7 +43,7 @@ function openAgent() {
   const note = ({ id, level, takenAtMs: atMs }: Manifest): void =>
     write(store.checkpoints.note({ level, manifest: id, atMs }));
   const deltas = new DeltaThread(databasePath);
-  const options = { objects, store, deltas, nodeDir, databasePath, nodeId, version: "0", heartbeatMs: 300_000 };
+  const options = { objects, store, deltas, nodeDir, nodeId, version: "0", heartbeatMs: 300_000 };
   const taking = new Taking({
     ...options,
     takeBase: async (request) => takeBase(objects, { ...request, databasePath, store: "", keyFile: undefined }),

@@ -1,5 +1,4 @@
 /** Takes checkpoints of this agent's copy: a base with everything, or a delta with the changes since an earlier checkpoint. */
-import { statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import {
@@ -16,7 +15,7 @@ import {
   readManifest,
   takeCheckpoint,
 } from "@patina/checkpoint";
-import type { CheckpointNote, ImageFacts, SqliteStore } from "@patina/store";
+import { type CheckpointNote, type ImageFacts, leastImageBytes, type SqliteStore } from "@patina/store";
 import type { DeltaThread } from "./delta-thread.js";
 import type { BaseRequest } from "./base.js";
 import type { Divergence } from "./divergence.js";
@@ -35,9 +34,8 @@ export interface TakingOptions {
   readonly store: SqliteStore;
   readonly deltas: DeltaThread;
   /** Returns the checkpoint's id. */
-  readonly takeBase: (request: Pick<BaseRequest, "imagePath" | "taker">) => Promise<string>;
+  readonly takeBase: (request: Pick<BaseRequest, "imagePath" | "roomBytes" | "taker">) => Promise<string>;
   readonly nodeDir: string;
-  readonly databasePath: string;
   readonly nodeId: string;
   /** The authority behind this node's present certificate. */
   readonly authority?: () => string | undefined;
@@ -87,19 +85,10 @@ export class Taking {
     const { nodeDir, takeBase, objects, store, beforeTaking } = this.#options;
     await beforeTaking?.();
     return withoutTrace(join(nodeDir, IMAGE_FILE), async (imagePath) => {
-      await assertDiskSpace(nodeDir, this.#liveBytes());
-      const id = await takeBase({ imagePath, taker: this.#taker });
+      const roomBytes = await assertDiskSpace(nodeDir, leastImageBytes(store));
+      const id = await takeBase({ imagePath, roomBytes, taker: this.#taker });
       return readManifest(objects, store.cluster.name, id);
     });
-  }
-
-  /** The image needs about as much room as the database. */
-  #liveBytes(): number {
-    const { databasePath } = this.#options;
-    const sizes = [databasePath, `${databasePath}-wal`].map(
-      (path) => statSync(path, { throwIfNoEntry: false })?.size ?? 0,
-    );
-    return sizes.reduce((sum, size) => sum + size, 0);
   }
 
   /**

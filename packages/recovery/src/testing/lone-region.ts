@@ -196,7 +196,7 @@ export class Member {
     const deltas = new DeltaThread(databasePath);
     const clock = new StoreClock(objects, () => region.nowMs);
     const taking = new Taking({
-      ...{ objects, store, deltas, nodeDir, databasePath, nodeId: node, version: "0", heartbeatMs: 5 * MINUTE },
+      ...{ objects, store, deltas, nodeDir, nodeId: node, version: "0", heartbeatMs: 5 * MINUTE },
       takeBase: async (request) => takeBase(objects, { ...request, databasePath, store: "", keyFile: undefined }),
       divergence: new Divergence(() => region.nowMs),
       beforeTaking: async () => this.lostWrites.untilLooked(),

@@ -4,6 +4,7 @@
  */
 import { closeSync, openSync, statSync, writeSync } from "node:fs";
 import type { RowWrite, Write } from "@patina/base";
+import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import type { SqliteStore } from "../sqlite-store.js";
 import { openStore, Scratch, scrubbed } from "../testing/scratch-store.js";
@@ -52,6 +53,21 @@ test("leaves out the space of deleted rows", async () => {
   store.close();
   await takeImage(path, image);
   expect(statSync(image).size).toBeLessThan(statSync(path).size / 2);
+});
+
+test("the guide's VACUUM shrinks a stopped database, which keeps its identity and its rows", () => {
+  const path = scratch.newPath();
+  const store = filled(path);
+  write(store, { kind: "statements", statements: [{ sql: "DELETE FROM t WHERE id > 'k1'", params: [] }] });
+  const before = [store.origin, store.digest(), store.holdings()];
+  store.close();
+  const fullBytes = statSync(path).size;
+  new Database(path).exec("VACUUM").close();
+  expect(statSync(path).size).toBeLessThan(fullBytes / 2);
+  const shrunk = openStore(path, 1, SCHEMA);
+  expect([shrunk.origin, shrunk.digest(), shrunk.holdings()]).toEqual(before);
+  shrunk.close();
+  expect(scrubbed(path)).toBe("");
 });
 
 test("refuses a file that the disk has damaged", async () => {

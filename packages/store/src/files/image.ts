@@ -43,14 +43,25 @@ export type AfterSlice = (bytes: number) => void;
 /**
  * Writes an image of the database at `path` to `imagePath`, which must not exist, and returns its description. After
  * the copy it blocks while it checks the image: run it in a worker. Throws `store-failed` if the copy is damaged.
+ *
+ * If the whole file is larger than `roomBytes`, the image leaves out its free pages.
  */
 export async function takeImage(
   path: string,
   imagePath: string,
   afterSlice: AfterSlice = () => undefined,
+  roomBytes = Infinity,
 ): Promise<ImageFacts> {
-  await copyDatabase(path, imagePath, afterSlice);
+  await copyDatabase(path, imagePath, afterSlice, roomBytes);
   return becomeImage(imagePath);
+}
+
+/** The disk space that an image needs at least: the pages in use, whether they are in the file or still in its write-ahead log. */
+export function leastImageBytes(store: { read(sql: string): unknown[][] }): number {
+  const [row] = store.read(
+    "SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size",
+  );
+  return Number(row?.[0]);
 }
 
 /** Turns an existing copy of a database into an image. */
@@ -89,18 +100,19 @@ export function scrubImage(imagePath: string): void {
  * Copies page by page in one read transaction. Pages keep their places, so unchanged data gives the same chunks as in
  * the last image. Slices leave the disk free for others at times, while `VACUUM INTO` writes as fast as it can.
  */
-async function copyDatabase(path: string, copyPath: string, afterSlice: AfterSlice): Promise<void> {
+async function copyDatabase(path: string, copyPath: string, afterSlice: AfterSlice, roomBytes: number): Promise<void> {
   const source = new Database(path, { readonly: true, fileMustExist: true });
   try {
     source.exec("BEGIN");
     const pages = source.pragma("page_count", { simple: true }) as number; // The first read fixes the snapshot.
     const free = source.pragma("freelist_count", { simple: true }) as number;
-    if (free > pages * FREE_SHARE_MAX) {
+    const pageBytes = source.pragma("page_size", { simple: true }) as number;
+    if (free > pages * FREE_SHARE_MAX || pages * pageBytes > roomBytes) {
       source.exec("COMMIT");
       source.prepare("VACUUM INTO ?").run(copyPath);
       return;
     }
-    const slicePages = SLICE_BYTES / (source.pragma("page_size", { simple: true }) as number);
+    const slicePages = SLICE_BYTES / pageBytes;
     const progress = (): number => {
       afterSlice(SLICE_BYTES);
       return slicePages;

@@ -184,7 +184,7 @@ test("a refused token fails the start, and later is reported while the list stay
 });
 
 test.skipIf(!hasRelease(LAST_RELEASE))(
-  "an agent of the last release, whose watch has neither order nor shares, gives the same routing",
+  "an agent of the last release gives the same routing",
   { timeout: 600_000 },
   async () => expectRightRouting(await fleet.add("iad", { release: buildRelease(LAST_RELEASE) }), "earlier"),
 );

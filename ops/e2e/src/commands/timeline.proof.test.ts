@@ -1,6 +1,6 @@
 /** One command tells what has changed, also through outages, a rollback and an upgrade. */
 import { API } from "@patina/contract";
-import { buildRelease, Fleet, hasRelease, LAST_RELEASE, outputOf } from "@patina/testkit";
+import { buildRelease, type Fleet, hasRelease, LAST_RELEASE, outputOf } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { eventsOf } from "../testing/events.js";
 import { startQuietFleet } from "../testing/fleets.js";
@@ -43,25 +43,19 @@ test("it has a deploy, a drain, a worker that flaps and a lost region", LONG, as
   expect(stdout).toMatch(/rollback[^]*down worker iad-2/);
 });
 
-test.runIf(hasRelease(LAST_RELEASE))("the last release takes an outage for no event and no member", LONG, async () => {
-  const fleet = await Fleet.start({ hosts: { global: 1, iad: 3 }, machines: 0, release: buildRelease(LAST_RELEASE) });
-  onTestFinished(async () => fleet.stop());
-  const ids = await Promise.all(
-    fleet.hosts("iad").map(async (host) => ({ host, id: (await host.client.call(API.listMembers)).self.nodeId })),
-  );
-  const [first, earlier, victim] = ids.sort((a, b) => (a.id < b.id ? -1 : 1)).map(({ host }) => host);
-  await fleet.host("global-1").upgrade();
-  expect((await fleet.patina("timeline")).stderr).toContain("missing iad: it runs an earlier release");
-  await first?.upgrade();
-  const seen = async () => [
-    await earlier?.client.call(API.listEvents),
-    (await earlier?.client.call(API.listMembers))?.evicted,
-  ];
-  const before = await seen();
-  await victim?.kill();
-  await expect.poll(shown(fleet), SOON).toContain(`down worker ${victim?.name}`);
-  await victim?.start();
-  await expect.poll(shown(fleet), SOON).toContain(`return worker ${victim?.name}`);
-  await fleet.untilEqual("iad");
-  expect(await seen()).toEqual(before);
-});
+test.runIf(hasRelease(LAST_RELEASE))(
+  "an outage that the last release recorded ends after the upgrade",
+  LONG,
+  async () => {
+    const fleet = await startQuietFleet({ global: 1, iad: 3 }, {}, { release: buildRelease(LAST_RELEASE) });
+    onTestFinished(async () => fleet.stop());
+    const victim = fleet.host("iad-3");
+    await fleet.host("global-1").upgrade();
+    await victim.kill();
+    await expect.poll(shown(fleet), SOON).toMatch(/down worker iad-3 .*not back/);
+    for (const name of ["iad-1", "iad-2"]) await fleet.host(name).upgrade();
+    await victim.start();
+    await expect.poll(shown(fleet), SOON).toContain("return worker iad-3");
+    expect((await outputOf(fleet.patina("timeline"))).match(/down worker iad-3/g)).toHaveLength(1);
+  },
+);

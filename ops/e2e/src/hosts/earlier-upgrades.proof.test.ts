@@ -1,56 +1,94 @@
-/** One upgrade from each release before the last. That of b09532c is in `first-release.proof.test.ts`. */
-import { buildRelease, hasRelease } from "@patina/testkit";
-import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { expectRows, idsOf, put, remove, untilForgotten } from "../testing/replicas.js";
-import { expectUpgrade, expectWayBack } from "../testing/upgrades.js";
+/**
+ * Fleets of the releases before the last are upgraded with all agents stopped, and keep their data. The upgrade from b09532c is in
+ * `first-release.proof.test.ts`.
+ */
+import { skipBecause } from "@patina/base/testing";
+import { API } from "@patina/contract";
+import { buildRelease, type Fleet, hasRelease, Observer, outputOf, runPatina } from "@patina/testkit";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { enrol } from "../testing/enrolling.js";
+import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { expectRows, idsOf, put, remove, untilForgotten, WITHIN_MS } from "../testing/replicas.js";
+import { untilCheckpointed } from "../testing/restores.js";
+import { expectWayBack, upgradeAtOnce } from "../testing/upgrades.js";
+import { expectPassing, outOf } from "../testing/workers.js";
 
-test.skipIf(!hasRelease("84c443d"))(
-  "a fleet of 84c443d upgrades host by host under requests, and restores from the checkpoints of both",
-  async () => expectUpgrade("84c443d"),
-  600_000,
-);
+const options = { ...skipBecause(hasRelease("b5eda3d") ? undefined : "no git history"), timeout: 600_000 };
 
-test.skipIf(!hasRelease("84c443d"))(
-  "84c443d goes on with today's files after a crash, and restores today's checkpoint",
-  async () => expectWayBack("84c443d"),
-  600_000,
-);
+async function start(release: string, hosts: Readonly<Record<string, number>>): Promise<Fleet> {
+  const fleet = await startQuietFleet(hosts, SCHEDULED, { release, madeBy: release });
+  onTestFinished(async () => fleet.stop());
+  return fleet;
+}
 
-test.skipIf(!hasRelease("b5eda3d"))(
-  "a region of b5eda3d upgrades agent by agent under writes, and an old newcomer cannot empty it",
-  async () => {
-    const release = buildRelease("b5eda3d");
-    const fleet = await startQuietFleet({ iad: 0 });
-    onTestFinished(async () => fleet.stop());
-    for (let n = 0; n < 3; n++) await fleet.add("iad", { release });
-    const [hosts, first, rows] = [fleet.hosts("iad"), fleet.host("iad-1"), idsOf("m", 2000)];
+test.each(["b5eda3d", "84c443d", "83e042a2"])(
+  "a fleet of %s keeps its rows and deletions, accepts a new host, and restores from the checkpoints of both releases",
+  options,
+  async (commit) => {
+    const fleet = await start(buildRelease(commit), { global: 1, iad: 2 });
+    const [first, rows] = [fleet.host("iad-1"), idsOf("m", 2000)];
     await put(first, [...rows, "early"]);
     await remove(first, ["early"]);
-    const lone = await fleet.add("iad", { release, settings: { "gossip.seeds": [] } });
-    await put(lone, ["gone"]);
-    await remove(lone, ["gone"]);
     await fleet.skip({ hours: 3 });
-    await untilForgotten([...hosts, lone]);
-    await lone.stop();
+    await untilForgotten(fleet.workers);
+    await untilCheckpointed(first);
 
-    for (const [i, host] of hosts.entries()) {
-      const writer = hosts[i + 1] ?? first;
-      const upgrade = { isDone: false };
-      const restarted = host.upgrade().finally(() => (upgrade.isDone = true));
-      while (!upgrade.isDone) {
-        const id = `during-${rows.length}`;
-        await put(writer, [id, `${id}-gone`]);
-        await remove(writer, [`${id}-gone`]);
-        rows.push(id);
-      }
-      await restarted;
-      await expectRows(fleet, rows);
-    }
+    await upgradeAtOnce(fleet);
+    await remove(first, rows.splice(0, 10));
+    await put(await fleet.add("iad"), ["late"]);
+    await expectRows(fleet, [...rows, "late"]);
+    await outputOf(fleet.patina("verify", "--all", "--within", "60"));
+    await fleet.machines.spread("web", 3, fleet.workers);
+    await (await Observer.start(fleet, { interfaces: ["endpoints", "watch"] })).stop(); // It starts once the lists are right.
 
-    await lone.restart({ "gossip.seeds": [first.gossip] });
-    await expectRows(fleet, rows);
-    expect(hosts.map((host) => host.log()).join()).toContain('"reason":"outdated"');
+    await untilCheckpointed(first);
+    await fleet.loseDisks("iad");
+    await fleet.startAgents("iad");
+    await expectRows(fleet, [...rows, "late"]);
   },
-  600_000,
 );
+
+describe.each(["84c443d", "83e042a2"] as const)("%s", (commit) => {
+  test("leaves drains, revocations, enrolments and followed apps that today's agents use", options, async () => {
+    const release = buildRelease(commit);
+    const fleet = await start(release, { global: 1, iad: 2, fra: 1 });
+    const [signer, drained] = [fleet.host("iad-1"), fleet.host("iad-2")];
+    const earlier = async (...args: string[]): Promise<string> =>
+      (await outputOf(runPatina(args, fleet.env, release))).trim();
+    const far = (await fleet.machines.spread("web", 2, [fleet.host("fra-1")])).map(({ id }) => id);
+    await untilConsistent(fleet, WITHIN_MS);
+    await fleet.addSigner(signer);
+    const { token } = JSON.parse(await earlier("fleet", "token", "iad", "--output", "json")) as { token: string };
+    const enrolled = fleet.blankHost("iad");
+    await outputOf(enrol(enrolled, signer, token, release));
+    await enrolled.downgrade(release);
+    await earlier("workers", "drain", drained.name);
+    await earlier(
+      "revoke",
+      "token",
+      await earlier("token", "create", "--region", "iad", "--right", "read"),
+      "--region",
+      "iad",
+    );
+    const { revocations } = await signer.client.call(API.listRevocations);
+    expect(revocations).toHaveLength(1);
+    await expectPassing(signer, far);
+
+    // Without the router and the far region, only followed.db can supply the app's machines.
+    await upgradeAtOnce(fleet, fleet.hosts("iad"));
+    const { endpoints } = await signer.client.request<{ endpoints: { id: string }[] }>("/v1/apps/web/endpoints");
+    expect(endpoints.map(({ id }) => id).sort()).toEqual(far.toSorted());
+    expect(await outOf(drained.name, enrolled)).toBe("drained");
+    expect((await enrolled.client.call(API.listRevocations)).revocations).toMatchObject(revocations);
+
+    const newcomer = fleet.blankHost("iad");
+    await outputOf(enrol(newcomer, signer, token));
+    await newcomer.start();
+    await put(enrolled, ["after"]);
+    await expectRows(fleet, ["after"]);
+  });
+
+  test("goes on with today's files after a crash, and restores today's checkpoint", options, async () =>
+    expectWayBack(commit),
+  );
+});

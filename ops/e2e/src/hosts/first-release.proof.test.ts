@@ -1,4 +1,4 @@
-/** Six agents of the release b09532c, with its certificates and its configuration, go to enforced access and back under requests. */
+/** Six agents of the release b09532c are upgraded with their certificates and configuration, and then enforce access under requests. */
 import { cpSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
@@ -65,6 +65,12 @@ function restartAs(release: string, access?: string): (host: Host) => Promise<vo
   };
 }
 
+/** Agents of the first release cannot replicate with today's, so all of them stop before any starts. */
+async function switchAllTo(release: string): Promise<void> {
+  await Promise.all(fleet.hosts().map(async (host) => host.stop()));
+  await Promise.all(fleet.hosts().map(restartAs(release)));
+}
+
 async function expectWritten({ written }: Rolling): Promise<void> {
   for (const host of fleet.workers) {
     const ids = async () =>
@@ -94,7 +100,8 @@ test(
         headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
       });
     });
-    await rolling.roll(restartAs(CHECKOUT));
+    await switchAllTo(CHECKOUT);
+    await patina(first, "verify", "--all", "--within", "60");
     await patina(first, "apps", "resolve", "hello");
     for (const { cluster, tlsDir, ip } of hosts)
       await patina(CHECKOUT, "tls", "issue", "--ca", at(cluster), "--out", tlsDir, "--renew", "--host", ip);
@@ -104,7 +111,7 @@ test(
     await rolling.roll(restartAs(CHECKOUT, "enforce"));
     for (const host of hosts) expect((await fetch(`${httpOf(host)}/v1/members`)).status).toBe(401);
     await rolling.roll(restartAs(CHECKOUT));
-    await rolling.roll(restartAs(first));
+    await switchAllTo(first);
     await expectWritten(rolling);
     await patina(first, "verify", "--all", "--within", "60");
 

@@ -1,38 +1,26 @@
-/** Routers and workers of earlier releases resolve apps beside those of this checkout, in both directions, also after moves between them. */
+/** Routers and workers of the last release resolve apps beside those of this checkout, in both directions, also after moves between them. */
 import { must } from "@patina/base";
 import { lastingOpenMoves, moveMachine } from "@patina/operator";
 import { buildRelease, DEFAULT_APP, type Host, hasRelease, LAST_RELEASE, Observer } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.js";
 
-/** A stale worker has turned to a router by then, if that can help. */
-const BORROWED_BY_MS = 12_000;
-
-test.skipIf(!hasRelease("b5eda3d")).each([LAST_RELEASE, "b5eda3d"] as const)(
-  "every interface that a host has is right, whether its routers and regions run %s or today's release",
-  async (commit) => {
-    const release = buildRelease(commit);
+test.skipIf(!hasRelease(LAST_RELEASE))(
+  "every interface that a host has is right, whether its routers and regions run the last release or today's",
+  async () => {
+    const release = buildRelease(LAST_RELEASE);
     const fleet = await startQuietFleet({ global: 0, iad: 0, fra: 0 });
     onTestFinished(async () => fleet.stop());
     const router = await fleet.add("global", { release });
     const newWorker = await fleet.add("iad");
     const oldWorker = await fleet.add("fra", { release });
-    const lacksInterfaces = new Set<Host>(commit === "b5eda3d" ? [router, oldWorker] : []);
 
     async function expectAllRight(): Promise<void> {
       await fleet.machines.spread(DEFAULT_APP, 4, fleet.workers);
       await untilConsistent(fleet);
       const observers = [
-        await Observer.start(fleet, { at: (host) => !lacksInterfaces.has(host) }),
-        await Observer.start(fleet, { at: (host) => host === newWorker, interfaces: ["everywhere"] }),
-        await Observer.start(fleet, {
-          at: (host) => host === oldWorker,
-          interfaces: ["placement", "everywhere", "consul"],
-        }),
-        await Observer.start(fleet, {
-          at: (host) => host === router,
-          interfaces: ["placement", "watch", "dns", "consul", "prometheus"],
-        }),
+        await Observer.start(fleet),
+        await Observer.start(fleet, { at: ({ role }) => role === "regional", interfaces: ["everywhere"] }),
       ];
       await fleet.machines.stop(fleet.machines.running().slice(0, 3));
       await fleet.machines.spread(DEFAULT_APP, 2, fleet.workers);
@@ -55,17 +43,16 @@ test.skipIf(!hasRelease("b5eda3d")).each([LAST_RELEASE, "b5eda3d"] as const)(
     }
 
     await expectAllRight();
-    lacksInterfaces.delete(router);
     await router.upgrade();
     await expectAllRight();
   },
   600_000,
 );
 
-test.skipIf(!hasRelease("b5eda3d")).each([LAST_RELEASE, "b5eda3d"] as const)(
-  "a region that goes back to %s, host by host, keeps publishing to today's router",
-  async (commit) => {
-    const release = buildRelease(commit);
+test.skipIf(!hasRelease(LAST_RELEASE))(
+  "a region that goes back to the last release, host by host, keeps publishing to today's router",
+  async () => {
+    const release = buildRelease(LAST_RELEASE);
     const fleet = await startQuietFleet({ global: 1, iad: 2 }, {}, { release, madeBy: release });
     onTestFinished(async () => fleet.stop());
     for (const host of fleet.hosts()) await host.upgrade();
@@ -82,11 +69,10 @@ test.skipIf(!hasRelease("b5eda3d")).each([LAST_RELEASE, "b5eda3d"] as const)(
   600_000,
 );
 
-// 84c443d sends a whole app for each change.
-test.skipIf(!hasRelease("84c443d")).each([LAST_RELEASE, "84c443d"] as const)(
-  "a large app and its changes cross links with %s at either end",
-  async (commit) => {
-    const release = buildRelease(commit);
+test.skipIf(!hasRelease(LAST_RELEASE))(
+  "a large app and its changes cross links with the last release at either end",
+  async () => {
+    const release = buildRelease(LAST_RELEASE);
     const fleet = await startQuietFleet({ global: 0, iad: 0, fra: 0 });
     onTestFinished(async () => fleet.stop());
     const router = await fleet.add("global", { release });
@@ -111,7 +97,7 @@ test.skipIf(!hasRelease("84c443d")).each([LAST_RELEASE, "84c443d"] as const)(
 );
 
 test.skipIf(!hasRelease(LAST_RELEASE))(
-  "a stale worker answers from its own copy until it and its router run today's release",
+  "a stale worker of either release gets its region's list from a router of either release",
   async () => {
     const release = buildRelease(LAST_RELEASE);
     const fleet = await startQuietFleet({ global: 0, iad: 0 });
@@ -125,19 +111,20 @@ test.skipIf(!hasRelease(LAST_RELEASE))(
     await fleet.cutOff([newWorker, oldWorker], peers);
     await fleet.machines.spread(DEFAULT_APP, 1, peers);
 
-    async function untilLists(host: Host, machines: number, isOld: boolean): Promise<void> {
-      type List = { complete: boolean; ageMs: number; endpoints?: unknown[] };
-      const standing = async () => {
-        const list = await host.client.request<List>(`/v1/apps/${DEFAULT_APP}/endpoints`, { accept: [503] });
-        return [list.endpoints?.length, list.complete, list.ageMs > BORROWED_BY_MS];
+    async function untilBothList(machines: number): Promise<void> {
+      type List = { complete: boolean; endpoints?: unknown[] };
+      const listAt = async ({ client }: Host) => {
+        const list = await client.request<List>(`/v1/apps/${DEFAULT_APP}/endpoints`, { accept: [503] });
+        return [list.endpoints?.length, list.complete];
       };
-      await expect.poll(standing, { timeout: 60_000 }).toEqual([machines, !isOld, isOld]);
+      for (const host of [newWorker, oldWorker])
+        await expect.poll(async () => listAt(host), { timeout: 60_000 }).toEqual([machines, true]);
     }
 
-    for (const host of [newWorker, oldWorker]) await untilLists(host, 1, true);
+    await untilBothList(2);
     await router.upgrade();
-    await untilLists(newWorker, 2, false);
-    await untilLists(oldWorker, 1, true);
+    await fleet.machines.spread(DEFAULT_APP, 1, peers);
+    await untilBothList(3);
   },
   600_000,
 );

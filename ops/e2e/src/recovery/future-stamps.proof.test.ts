@@ -5,6 +5,7 @@ import { agentCommand, buildRelease, Fleet, hasRelease, type Host, outputOf, suc
 import { expect, test } from "vitest";
 import { untilConsistent } from "../testing/fleets.js";
 import { checkpointAt, expectFinding, salvageAt } from "../testing/restores.js";
+import { upgradeAtOnce } from "../testing/upgrades.js";
 import { expectPassing, machineIds, SOON } from "../testing/workers.js";
 
 const YEAR_HOURS = 365 * 24;
@@ -69,8 +70,9 @@ test.skipIf(!hasRelease("84c443d")).each([2, YEAR_HOURS])(
   "a region recovers from an earlier release that was %i hours ahead",
   async (hours) => {
     const settings = () => ({ machine_owners: undefined });
-    await Fleet.with({ hosts: { global: 1, iad: 1 }, machines: 2, settings }, async (fleet) => {
-      const [sound, ahead] = [fleet.host("iad-1"), await fleet.add("iad", { release: buildRelease("84c443d") })];
+    const release = buildRelease("84c443d");
+    await Fleet.with({ hosts: { global: 1, iad: 1 }, machines: 2, settings, release }, async (fleet) => {
+      const [sound, ahead] = [fleet.host("iad-1"), await fleet.add("iad", { release })];
       await fleet.untilEqual("iad");
       await ahead.setClock({ hours });
       await writeAt(ahead, insert("contested"));
@@ -80,6 +82,7 @@ test.skipIf(!hasRelease("84c443d")).each([2, YEAR_HOURS])(
       await writeAt(sound, "DELETE FROM machines WHERE id = 'contested'");
       for (const host of [sound, ahead]) await checkpointAt(host);
 
+      await upgradeAtOnce(fleet, [fleet.host("global-1"), sound]);
       const newcomer = await fleet.install("iad");
       newcomer.launch();
       await expectFinding(newcomer, "put aside");
@@ -87,7 +90,6 @@ test.skipIf(!hasRelease("84c443d")).each([2, YEAR_HOURS])(
       expect(salvageAt(newcomer)).toContain("held-back");
       await outputOf(fleet.patina("salvage", "dismiss", "--region", "iad"));
 
-      await ahead.stop();
       ahead.command = agentCommand(ahead.role, ahead.config, fleet.installed);
       ahead.launch();
       await applyRemedy(fleet, ahead);

@@ -1,4 +1,4 @@
-/** Moves with a real S3 server, and with the files and agents of 84c443d, which knows no moves. */
+/** Moves with a real S3 server, and with the files and the command of 84c443d, which knows no moves. */
 import { appendFileSync, copyFileSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { needs, skipBecause } from "@patina/base/testing";
@@ -9,6 +9,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
 import { expectRows, put } from "../testing/replicas.js";
 import { untilCheckpointed } from "../testing/restores.js";
+import { upgradeAtOnce } from "../testing/upgrades.js";
 import { directoryOf, expectRestoredRows, failure, moveStore, storeAt, storeUrl, takeBase } from "../testing/stores.js";
 
 const RESTORE = ["region", "restore", "--region", "iad", "--from", "latest", "--replace"];
@@ -99,13 +100,9 @@ test(
     await put(first, ["a"]);
     const old = await takeBase(first);
 
-    // The earlier agent reads the records that today's adds.
-    await first.upgrade();
+    await upgradeAtOnce(fleet);
     await until("the key has more records", () => readdirSync(join(fleet.dir, "sealed/sealing")).length > 1);
-    await second.restart();
     await takeBase(second);
-    expect(await moveStore(fleet, next)).toSatisfy(failure("earlier release cannot switch stores: iad-2"));
-    await second.upgrade();
     expect(await moveStore(fleet, next)).toSatisfy(failure(`uses ${sealed}, but the fleet's directory says`));
     await outputOf(fleet.patina("fleet", "init", "--region", "iad", "--checkpoints", sealed, "--checkpoint-key", key));
     await fleet.deliver(await outputOf(moveStore(fleet, next, "--encrypt")));

@@ -1,11 +1,8 @@
-/** A large region publishes and audits over a slow link, and audits work between this release and earlier ones. */
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+/** A large region publishes and audits over a slow link. */
 import { join } from "node:path";
 import { API } from "@patina/contract";
-import { freePorts } from "@patina/security/testing";
 import { Database } from "@patina/sqlite";
-import { Agent, agentCommand, buildRelease, hasRelease, PoorLink, until } from "@patina/testkit";
+import { type Agent, PoorLink, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
@@ -52,24 +49,6 @@ async function isRepaired({ client }: Agent): Promise<boolean> {
   return rows.join() === "app-1,serving,app-2,serving";
 }
 
-/** In plaintext and with an open API, since the first release knows no other way that the kit could set up. */
-async function startPlain(role: "global" | "regional", release: string | undefined, more = ""): Promise<Router> {
-  const dir = mkdtempSync(join(tmpdir(), "patina-audit-"));
-  const [port, nodeDir, config] = [await freePorts(2), join(dir, "node"), join(dir, "agent.toml")];
-  const lines = [
-    `node_dir = "${nodeDir}"`,
-    `cluster = { name = "${role === "global" ? "global" : "iad"}" }`,
-    `gossip = { address = "127.0.0.1:${port}", insecure = true }`,
-    `api = { address = "127.0.0.1:${port + 1}" }`,
-  ];
-  writeFileSync(config, [...lines, more].join("\n"));
-  const command = agentCommand(role, config, release);
-  const agent = new Agent({ name: role, command, api: `http://127.0.0.1:${port + 1}`, log: join(dir, "agent.log") });
-  onTestFinished(async () => agent.stop().then(() => rmSync(dir, { recursive: true })));
-  await agent.start();
-  return Object.assign(agent, { nodeDir });
-}
-
 test(
   "250,000 apps over a link of 150 ms and 80 kB/s: each audit finishes, and a damaged row is repaired within two",
   { timeout: 900_000 },
@@ -109,30 +88,5 @@ test(
     await until("the rows are repaired", async () => isRepaired(router), 2 * AUDIT_WITHIN_MS);
     expect((await audits()) - before).toBeLessThanOrEqual(2);
     expect(link.bytes - bytesBefore).toBeLessThan(200_000);
-  },
-);
-
-test.for([
-  ["b09532c", "router"],
-  ["b5eda3d", "router"],
-  ["b09532c", "border"],
-  ["b5eda3d", "border"],
-] as const)(
-  "damaged rows are repaired with the release %s as the %s",
-  { timeout: 600_000 },
-  async ([commit, old], { skip }) => {
-    skip(!hasRelease(commit));
-    const release = buildRelease(commit);
-    const router = await startPlain("global", old === "router" ? release : undefined);
-    const worker = await startPlain(
-      "regional",
-      old === "border" ? release : undefined,
-      `global = { apis = ["${router.api}"] }`,
-    );
-    await addApps(worker, 0, 4500); // Three pages.
-    await untilIndexed(router, 4500);
-    await damage(router);
-    await until("the rows are repaired", async () => isRepaired(router), AUDIT_WITHIN_MS);
-    await untilIndexed(router, 4500);
   },
 );

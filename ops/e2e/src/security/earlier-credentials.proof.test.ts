@@ -1,12 +1,13 @@
-/** Machine files, tokens and certificates of the release b5eda3d keep working, and can be revoked during and after an upgrade. */
+/** Machine files, tokens and certificates of the release b5eda3d keep working, and can be revoked after an upgrade. */
 import { join } from "node:path";
 import { buildRelease, hasRelease, type Host, outputOf, patinaIn, runCommand, succeeds, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { clientPair, clientWith, headerFor, isAccepted } from "../testing/listeners.js";
+import { upgradeAtOnce } from "../testing/upgrades.js";
 
 test.skipIf(!hasRelease("b5eda3d"))(
-  "credentials of b5eda3d last through an upgrade, and those revoked during it stay revoked",
+  "credentials of b5eda3d last through an upgrade, and can then be revoked",
   async () => {
     const release = buildRelease("b5eda3d");
     const fleet = await startQuietFleet({ iad: 0 }, {}, { madeBy: release });
@@ -33,14 +34,11 @@ test.skipIf(!hasRelease("b5eda3d"))(
     const [kept, lost] = [await credentialsOf("kept"), await credentialsOf("lost")];
     await lost.untilAccepted(second, true, true);
 
-    await first.upgrade();
+    await upgradeAtOnce(fleet);
     await lost.untilAccepted(first, true, true);
     await outputOf(fleet.patina("revoke", "token", lost.token, "--region", "iad"));
     await outputOf(fleet.patina("revoke", "certificate", lost.certificate, "--region", "iad"));
     await lost.untilAccepted(first, false, false);
-    await lost.untilAccepted(second, false, true); // An earlier agent knows no revoked certificates.
-
-    await second.upgrade();
     await lost.untilAccepted(second, false, false);
     for (const host of [first, second]) expect(await kept.areAccepted(host)).toBe("true,true");
   },

@@ -51,7 +51,7 @@ const SINCE_B5EDA3D = [
   "global rebuild --dry-run -o json",
 ];
 
-const OF_LAST_RELEASE = [
+const SINCE_83E042A2 = [
   "status -o json",
   "workers list --region iad -o json",
   "token create --right read --region iad -o json",
@@ -60,6 +60,8 @@ const OF_LAST_RELEASE = [
   "salvage list --region iad -o json",
   "checkpoint verify latest --region iad -o json",
 ];
+
+const SINCE_00E4F0F2 = ["timeline -o json", "apps list -o json", "apps list --health hurt -o json"];
 
 function fieldsIn(value: unknown, path = ""): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => fieldsIn(item, `${path}[]`));
@@ -91,7 +93,8 @@ describe("scripts keep working", skipBecause(hasRelease("b09532c") ? undefined :
   test.each([
     ["b09532c", WITHOUT_AGENTS],
     ["b5eda3d", [...WITHOUT_AGENTS, ...SINCE_B5EDA3D]],
-    [LAST_RELEASE, [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...OF_LAST_RELEASE]],
+    ["83e042a2", [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...SINCE_83E042A2]],
+    [LAST_RELEASE, [...WITHOUT_AGENTS, ...SINCE_B5EDA3D, ...SINCE_83E042A2, ...SINCE_00E4F0F2]],
   ] as const)("of %s", { timeout: 900_000 }, async (release, lines) => {
     const [released, present] = [runnerOf(patinaIn(buildRelease(release))), runnerOf(PATINA)];
     for (const line of lines) {

@@ -10,9 +10,10 @@ export async function joinToken(fleet: Fleet, ...flags: readonly string[]): Prom
 }
 
 /** The hosts of a test share one host name, and the address by which the kit calls them may be a name. */
-export async function enrol(host: Host, signer: Host, token: string): Promise<CommandResult> {
+export async function enrol(host: Host, signer: Host, token: string, release?: string): Promise<CommandResult> {
   const address = host.address === host.ip ? [] : ["--address", host.address];
-  return host.join(signer.api, "--token", token, "--name", host.name, ...address);
+  const args = [signer.api, "--token", token, "--name", host.name, ...address];
+  return release === undefined ? host.join(...args) : host.joinAs(release, args);
 }
 
 export function keyFileOf({ disk, cluster }: Host, name: string): string {

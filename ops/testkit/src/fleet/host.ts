@@ -127,8 +127,13 @@ export class Host extends Agent {
 
   /** Runs `patina join` on this host, and leaves the start to the caller. */
   async join(...args: readonly string[]): Promise<CommandResult> {
+    return this.joinAs(this.#installed, args);
+  }
+
+  /** Like `join`, with the command of the release in this directory. */
+  async joinAs(release: string, args: readonly string[]): Promise<CommandResult> {
     const places = ["--etc", this.etc, "--data", this.disk];
-    return this.run([process.execPath, patinaIn(this.#installed), "join", ...args, ...places, "--no-start"]);
+    return this.run([process.execPath, patinaIn(release), "join", ...args, ...places, "--no-start"]);
   }
 
   /** Runs a command on this host, and waits for its end. */
@@ -194,11 +199,6 @@ export class Host extends Agent {
   /** Ends both faults. */
   freeDisk(): void {
     this.#computer.freeDisk();
-  }
-
-  /** Whether its agent runs an earlier release. */
-  get isEarlier(): boolean {
-    return this.command[1] !== agentCommand(this.role, this.config, this.#installed)[1];
   }
 
   /** Restarts the agent of an earlier release as today's. */

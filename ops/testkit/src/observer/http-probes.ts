@@ -15,7 +15,7 @@ export function askPlacement(question: Question): Ask {
   };
 }
 
-/** The only way to all regions at a worker of 0.1.0. The client has no option for it. */
+/** Asks a worker for all regions. The client has no option for this. */
 export function askPlacementEverywhere(question: Question): Ask {
   const client = plainClient(question);
   const path = `/v1/apps/${encodeURIComponent(question.app)}/placement?everywhere=true`;

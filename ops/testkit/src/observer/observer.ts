@@ -189,9 +189,7 @@ export class Observer {
     const askedMs = performance.now();
     try {
       const running = lives().filter(({ endedMs }) => endedMs === Infinity);
-      const { traffic, ...listed } = await ask(running.map(({ machine }) => machine));
-      // Earlier releases are known to misroute: their watches sort regions by name, and only `/endpoints` has shares.
-      const answer = host.isEarlier || traffic === undefined ? listed : { ...listed, traffic };
+      const answer = await ask(running.map(({ machine }) => machine));
       const asked = { fromMs: askedMs, toMs: performance.now() };
       for (const endpoint of [...answer.endpoints, ...(answer.rankedLast ?? [])]) everListed.add(endpoint);
       const nearestFirst = this.#options.nearestFirst(host);

@@ -4,10 +4,10 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "
 import { basename, join } from "node:path";
 import { CHECKOUT } from "./programs.js";
 
-export type Release = "b09532c" | "b5eda3d" | "84c443d" | "83e042a2";
+export type Release = "b09532c" | "b5eda3d" | "84c443d" | "83e042a2" | "00e4f0f2";
 
-/** Version 0.3.0. Upgrades, mixed fleets and benchmarks compare this checkout with it. */
-export const LAST_RELEASE: Release = "83e042a2";
+/** Version 0.4.0. Upgrades, mixed fleets and benchmarks compare this checkout with it. */
+export const LAST_RELEASE: Release = "00e4f0f2";
 
 /** Version 0.1.0. These build only with all tools, and keep the compiled SQLite in its package. */
 const EARLY: readonly Release[] = ["b09532c", "b5eda3d"];

@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { type Change, must, type NodeId, originNode, Ranges, type Rng } from "@patina/base";
 import {
-  BRIEF_FROM,
   defaultGossipConfig as config,
   type Frame,
   groupCount,
@@ -15,7 +14,6 @@ import {
   needFrom,
   NOT_COMPARABLE,
   packChanges,
-  type ProtocolRange,
   RecentOrigins,
 } from "@patina/gossip";
 import { defaultMembershipConfig } from "@patina/membership";
@@ -31,7 +29,6 @@ export interface CrowdOptions {
   readonly agent: Host;
   readonly node: NodeId;
   readonly authority: AuthorityDir;
-  readonly protocol: ProtocolRange;
   readonly members: number;
   /** Hosts that have come and gone. */
   readonly formerHosts: number;
@@ -95,12 +92,12 @@ export class Crowd {
   async write(perSecond: number, seconds: number): Promise<void> {
     const history = must(this.#history, "a started crowd");
     const lately: Change[] = [];
-    const announced = Math.ceil((perSecond * config.headsEveryMs * (this.#isBrief ? 1 : config.headsRepeat)) / 1000);
+    const announced = Math.ceil((perSecond * config.headsEveryMs) / 1000);
     const announcing = setInterval(
       () => this.#announce(lately.slice(-announced)),
       config.headsEveryMs / config.headsFanout,
     );
-    const isBusy = this.#isBrief && (perSecond * config.busyWindowMs) / 1000 >= config.busyFromFrames;
+    const isBusy = (perSecond * config.busyWindowMs) / 1000 >= config.busyFromFrames;
     const beganMs = performance.now();
     for (let n = 0; n < perSecond * seconds; n++) {
       const leftMs = beganMs + (n * 1000) / perSecond - performance.now();
@@ -121,10 +118,6 @@ export class Crowd {
     return must(this.#history, "a started crowd").held;
   }
 
-  get #isBrief(): boolean {
-    return this.#options.protocol.newest >= BRIEF_FROM;
-  }
-
   async #securityOf(node: NodeId): Promise<Security> {
     const dir = join(this.#options.dir, node);
     await issueMember(dir, this.#options.authority, { role: "regional", node, days: MEMBER_DAYS });
@@ -132,7 +125,7 @@ export class Crowd {
   }
 
   async #addStandIn(n: number, keyring: Keyring): Promise<void> {
-    const { agent, protocol } = this.#options;
+    const { agent } = this.#options;
     const node = newNodeId();
     const standIn = new StandIn({
       cluster: { name: "iad", generation: 1 },
@@ -142,7 +135,6 @@ export class Crowd {
       keyring,
       credentials: async () => (await this.#securityOf(node)).credentials,
       agent: { node: this.#options.node, address: agent.gossip },
-      protocol,
       onFrame: (to, frame) => this.#answer(to, frame),
     });
     this.#standIns.set(standIn.member.nodeId, standIn);
@@ -215,7 +207,7 @@ export class Crowd {
       if (wants.length > 0) to.send({ kind: "want", wants });
     } else if (frame.kind === "sum" && !frame.isReply) {
       if (frame.holdingsHash === history.held.hash()) return to.send(this.#sum(true));
-      const recent = this.#isBrief ? this.#recent?.describe() : undefined;
+      const recent = this.#recent?.describe();
       to.send(
         recent ? { kind: "recent", ...recent, ...flags } : { kind: "holdings", holdings: history.held.all(), ...flags },
       );

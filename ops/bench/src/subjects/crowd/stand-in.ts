@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import type { ClusterId, NodeId } from "@patina/base";
 import { Datagrams, Streams } from "@patina/daemon";
-import { decodeFrame, defaultGossipConfig, encodeFrame, type Frame, type ProtocolRange } from "@patina/gossip";
+import { decodeFrame, defaultGossipConfig, encodeFrame, type Frame, PROTOCOL } from "@patina/gossip";
 import {
   decodeDatagram,
   defaultMembershipConfig,
@@ -24,8 +24,6 @@ export interface StandInOptions {
   readonly credentials: () => Promise<Credentials>;
   /** The real agent. */
   readonly agent: { readonly node: NodeId; readonly address: string };
-  /** The protocol of the agent's release, so that it meets members like itself. */
-  readonly protocol: ProtocolRange;
   readonly onFrame: (standIn: StandIn, frame: Frame) => void;
 }
 
@@ -130,9 +128,9 @@ export class StandIn {
   }
 
   #greet(stream: string): void {
-    const { cluster, protocol } = this.#options;
+    const { cluster } = this.#options;
     const { nodeId: node, boot, address } = this.member;
-    this.#streams?.send(stream, encodeFrame({ kind: "hello", protocol, cluster, node }));
+    this.#streams?.send(stream, encodeFrame({ kind: "hello", protocol: PROTOCOL, cluster, node }));
     this.#streams?.send(stream, encodeFrame({ kind: "start", boot, address }));
     this.#open.add(stream);
   }

@@ -68,7 +68,7 @@ async function measure(release: Release, size: Size, { isQuick, rng }: SuiteOpti
   return Fleet.with(regionOf(release, 1), async (fleet) => {
     const agent = fleet.host("iad-1");
     const [{ node }, authority] = await Promise.all([agent.digest(), openAuthorityDir(fleet.authority("iad"))]);
-    const crowd = new Crowd({ ...size, agent, node, authority, protocol: release.protocol, dir: fleet.dir, rng });
+    const crowd = new Crowd({ ...size, agent, node, authority, dir: fleet.dir, rng });
     const pids = [agent.pid];
     try {
       await crowd.start();

@@ -1,6 +1,6 @@
 /** What real agents of one region cost: idle, and for each change that another one writes. */
 import { setTimeout as delay } from "node:timers/promises";
-import { Fleet } from "@patina/testkit";
+import { Fleet, LAST_RELEASE } from "@patina/testkit";
 import { MachinePuts } from "../../machine-puts.js";
 import { type Cost, costOf } from "../../meters/cost.js";
 import { closedLoopRate, pacedLatencies } from "../../pacing.js";
@@ -21,18 +21,21 @@ interface Measures {
   readonly rates: readonly number[];
 }
 
+/** Today's agents must match the last release, apart from the noise between two runs. */
+const RATIO_MIN = 0.8;
+
 export async function threeAgentsFigures(options: SuiteOptions): Promise<Figure[]> {
   const all = await withRegions(releases(), async (fleets) => measure(fleets, options));
   const perChange = (key: "cpuMs" | "diskBytes", unit: number): number[][] =>
     all.map(({ changes }) => changes.map((cost) => cost[key] / unit / (cost.seconds * PER_SECOND)));
-  const ratio = (atLeast: number) => ({ goal: { of: "ratio", atLeast } }) as const;
+  const noWorse = { goal: { of: "ratio", atLeast: RATIO_MIN } } as const;
   const [memory = [], earlierMemory] = all.map(({ idle }) => [idle.rssMib]);
   return [
     ...besideRelease(
       "3 idle agents: processor",
       "% of a core",
       all.map(({ idle }) => [shareOf(idle)]),
-      ratio(4),
+      noWorse,
     ),
     ...besideRelease(
       "3 idle agents: wake-ups",
@@ -40,24 +43,19 @@ export async function threeAgentsFigures(options: SuiteOptions): Promise<Figure[
       all.map(({ idle }) => [idle.wakeUps / idle.seconds]),
     ),
     figureAlone({ name: "3 idle agents: memory (RSS)", unit: "MiB", values: memory }, { of: "value", atMost: 75 }),
-    ...(earlierMemory ? [figure({ name: "the same, b5eda3d", unit: "MiB", values: earlierMemory })] : []),
-    ...besideRelease(
-      "a change at 500/s from one writer: a receiver's processor",
-      "ms",
-      perChange("cpuMs", 1),
-      ratio(3),
-    ),
+    ...(earlierMemory ? [figure({ name: `the same, ${LAST_RELEASE}`, unit: "MiB", values: earlierMemory })] : []),
+    ...besideRelease("a change at 500/s from one writer: a receiver's processor", "ms", perChange("cpuMs", 1), noWorse),
     ...besideRelease(
       "a change at 500/s from one writer: a receiver's disk",
       "kB",
       perChange("diskBytes", 1000),
-      ratio(5),
+      noWorse,
     ),
     ...besideRelease(
       "writes with 64 in flight",
       "1/s",
       all.map(({ rates }) => rates),
-      { better: "more", ...ratio(2) },
+      { better: "more", ...noWorse },
     ),
   ];
 }

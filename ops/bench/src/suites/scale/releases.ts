@@ -1,6 +1,5 @@
 /** The two releases that the suite compares. */
-import { PROTOCOL, type ProtocolRange } from "@patina/gossip";
-import { buildRelease, type FleetOptions, hasRelease, NO_CHECKPOINTS } from "@patina/testkit";
+import { buildRelease, type FleetOptions, hasRelease, LAST_RELEASE, NO_CHECKPOINTS } from "@patina/testkit";
 import { type Figure, figure, type Goal } from "../../report.js";
 import { usersRegion } from "../../subjects/users-region.js";
 
@@ -8,15 +7,14 @@ export interface Release {
   readonly name: string;
   /** Undefined for this checkout. */
   readonly dir: string | undefined;
-  readonly protocol: ProtocolRange;
 }
 
-export const TODAY: Release = { name: "today", dir: undefined, protocol: PROTOCOL };
+export const TODAY: Release = { name: "today", dir: undefined };
 
-/** Today's, and `b5eda3d` if the repository has its history. */
+/** Today's, and the last release if the repository has its history. */
 export function releases(): Release[] {
-  if (!hasRelease("b5eda3d")) return [TODAY];
-  return [TODAY, { name: "b5eda3d", dir: buildRelease("b5eda3d"), protocol: { oldest: 1, newest: 1 } }];
+  if (!hasRelease(LAST_RELEASE)) return [TODAY];
+  return [TODAY, { name: LAST_RELEASE, dir: buildRelease(LAST_RELEASE) }];
 }
 
 export function regionOf({ dir }: Release, size: number): FleetOptions {
@@ -31,6 +29,6 @@ export function besideRelease(
   { better = "less", goal }: { readonly better?: "more" | "less"; readonly goal?: Goal } = {},
 ): Figure[] {
   if (earlier === undefined) return [figure({ name, unit, values: today })];
-  const versus = { name: "the same, b5eda3d", unit, values: earlier };
+  const versus = { name: `the same, ${LAST_RELEASE}`, unit, values: earlier };
   return [figure({ name, unit, values: today }, { versus, better, ...(goal && { goal }) }), figure(versus)];
 }

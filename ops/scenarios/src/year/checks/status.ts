@@ -37,12 +37,10 @@ export class StatusCheck {
     // A removed host keeps its last answer, and a green run waits for the next one.
     const isRecent = ({ lastMs }: Wrong): boolean => lastMs > Math.max(this.#green.toMs, fromMs - DELAYS_MS.notice);
     const isDue = lasting.some(isRecent);
-    // Agents of the last release list no hurt apps.
-    const listsHurtApps = !fleet.hosts().some(({ isEarlier }) => isEarlier);
-    if (!isDue && !(listsHurtApps && fromMs > this.#ranMs + CALM_RUN_EVERY_MS)) return;
+    if (!isDue && fromMs <= this.#ranMs + CALM_RUN_EVERY_MS) return;
     const { status, stdout } = await fleet.patina("status", "-o", "json");
     this.#ranMs = monotonicMs();
-    if (listsHurtApps) hurtApps.judge(stdout, fromMs);
+    hurtApps.judge(stdout, fromMs);
     if (status === 0) this.#green = { fromMs, toMs: this.#ranMs };
     else if (isDue) this.alarms++;
   }

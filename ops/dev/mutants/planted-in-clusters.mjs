@@ -82,6 +82,13 @@ export const PLANTED_IN_CLUSTERS = [
     test: SEEDS,
   },
   {
+    name: "agent: a member waits for a lost clone whose enlistment only it has",
+    file: `${AGENT}/replica/lost-writer-repair.ts`,
+    from: " && head !== this.#unsupplied.get(origin)",
+    to: "",
+    test: SEEDS,
+  },
+  {
     name: "agent: frames of a superseded process are still read",
     file: `${AGENT}/streams/name-conflict.ts`,
     from: "const older = [...starts].filter(([, start]) => isLater(latest, start));",

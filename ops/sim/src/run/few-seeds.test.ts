@@ -18,6 +18,12 @@ test.each([10, 192, 33, 1028, 1807, 2234, 7715, 12143, 12724, 13521, 16691])(
   },
 );
 
+test("a member stops waiting for a lost clone whose enlistment only that member has received (seed 972031)", () => {
+  const { problems, paths } = runSeed(972031);
+  expect(problems).toEqual([]);
+  expect(paths).toContain("what a lost node left owing was made up for");
+});
+
 test("members drop dependencies on a lost node's versions, even if all members have such dependencies", () => {
   const { problems, paths } = runSeed(1, { plan: lostWithEarlyChanges() });
   expect(problems).toEqual([]);

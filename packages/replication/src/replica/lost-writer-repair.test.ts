@@ -81,6 +81,26 @@ test("nothing is lost while a peer offers it, or an enlisted writer still owes v
   expect(incomplete([2, 9]).next()).toBeUndefined();
 });
 
+test("versions of an enlisted writer are lost once its own node cannot supply them", () => {
+  const { repair, next, merge } = incomplete([1, 2, 9]);
+  repair.noteComparable(idOf(1), true);
+  repair.noteWriter(idOf(1), upTo(5));
+  repair.noteWriter(idOf(9), upTo(8));
+  expect([next(), next(2 * LATER)]).toEqual([undefined, undefined]);
+  repair.noteWriter(idOf(9), upTo(5));
+  expect([next(0), next(), merge(1, 5, 5)]).toEqual([undefined, idOf(1), "one"]);
+});
+
+test("a writer is awaited again when it offers its versions, or when later ones are needed", () => {
+  const { store, repair, next } = incomplete([2, 9]);
+  repair.noteWriter(idOf(9), upTo(5));
+  repair.noteWriter(idOf(9), upTo(6));
+  expect([next(0), next()]).toEqual([undefined, undefined]);
+  repair.noteWriter(idOf(9), upTo(5));
+  store.apply([], [], new Map([[LOST, 9]]));
+  expect([next(0), next()]).toEqual([undefined, undefined]);
+});
+
 test("a loss that an earlier release has marked is repaired, even if its writer is enlisted", () => {
   expect(incomplete([2, 9], [9], VERSION_MAX).next()).toBe(idOf(9));
 });

@@ -13,6 +13,7 @@ import {
   gaplessHead,
   heldVersions,
   holdAlso,
+  type HoldingLookup,
   type Holdings,
   holds,
   holdsUpTo,
@@ -48,6 +49,8 @@ export class LostWriterRepair {
   readonly #config: AgentConfig;
   /** Peers whose last `sum` had a digest, so that they lack no dependency. */
   readonly #comparable = new Set<NodeId>();
+  /** By origin, the latest dependency that the origin's own node could not supply. */
+  readonly #unsupplied = new Map<OriginId, number>();
   #repair: Repair | undefined;
 
   constructor(store: StorePort, config: AgentConfig) {
@@ -65,12 +68,28 @@ export class LostWriterRepair {
   noteOffer(theirs: Holdings, now: Now): void {
     const repair = this.#repair;
     if (repair === undefined) return;
-    const isOffered = (origin: OriginId): boolean =>
-      holds(theirs.get(origin), gaplessHead(this.#store.held.get(origin)) + 1);
     // An earlier release marks a loss with a version that never arrives, however many others do.
-    if ([...this.#lost()].some(([origin, head]) => head !== VERSION_MAX && isOffered(origin))) {
+    if ([...this.#lost()].some(([origin, head]) => head !== VERSION_MAX && this.#isOffered(origin, theirs))) {
       repair.nextMs = Math.max(repair.nextMs, now.monotonicMs + this.#config.lostAfterMs);
     }
+  }
+
+  /**
+   * Notes what a peer holds. If it cannot supply versions of its own node, it is running another database, so waiting for them
+   * is pointless even if that origin is enlisted here. For example, an interrupted merge may have brought the enlistment of a clone that
+   * was then lost. No other member has that row, so the original never learns that it has to enlist again.
+   */
+  noteWriter(peer: NodeId, theirs: HoldingLookup): void {
+    if (this.#store.isComplete) return this.#unsupplied.clear();
+    for (const [origin, head] of missingDependencies(this.#store)) {
+      if (originNode(origin) !== peer) continue;
+      if (this.#isOffered(origin, theirs)) this.#unsupplied.delete(origin);
+      else this.#unsupplied.set(origin, head);
+    }
+  }
+
+  #isOffered(origin: OriginId, theirs: HoldingLookup): boolean {
+    return holds(theirs.get(origin), gaplessHead(this.#store.held.get(origin)) + 1);
   }
 
   /** Versions were applied that a peer had read back from its rows. They may lack rows as well, so a complete peer has to hold them. */
@@ -153,8 +172,8 @@ export class LostWriterRepair {
     // A member that has just joined knows only itself until it hears of the others.
     if (this.#store.isComplete || members.roster().length + members.evicted().length <= 1) return new Map();
     const copies = new Set(members.copies());
-    return new Map(
-      missingDependencies(this.#store).filter(([origin, head]) => head === VERSION_MAX || !copies.has(origin)),
-    );
+    const isAwaited = (origin: OriginId, head: number): boolean =>
+      head !== VERSION_MAX && copies.has(origin) && head !== this.#unsupplied.get(origin);
+    return new Map(missingDependencies(this.#store).filter(([origin, head]) => !isAwaited(origin, head)));
   }
 }

@@ -43,6 +43,7 @@ export class MergePlanner {
 
   /** A peer reports what it holds, at least where it differs from this copy. */
   onHoldings(peer: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
+    this.#repair.noteWriter(peer, theirs);
     this.#repair.noteOffer(theirs, now);
     this.#merge.noteOrigins(theirs.size);
     let lacking = 0;
@@ -60,6 +61,11 @@ export class MergePlanner {
 
   noteComparable(peer: NodeId, isComparable: boolean): void {
     this.#repair.noteComparable(peer, isComparable);
+  }
+
+  /** A peer holds exactly the same versions as this copy. */
+  noteEqualHoldings(peer: NodeId): void {
+    this.#repair.noteWriter(peer, this.#store.held);
   }
 
   /** The result of comparing digests at equal versions. */

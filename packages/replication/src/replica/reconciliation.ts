@@ -144,6 +144,7 @@ export class Reconciliation {
     }
     this.#antiEntropy.onAnswer(from, now);
     this.#equal.add(from);
+    this.#planner.noteEqualHoldings(from);
     if (theirs.isDurable) this.#tombstoneGc.noteAlike(from);
     const effects = [...this.#synced(from, now), ...this.#remind(from), ...this.#comparePostponed(from)];
     this.#diskCheck.onHoldings(from, this.#store.held, false, now);

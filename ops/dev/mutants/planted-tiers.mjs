@@ -66,7 +66,7 @@ export const PLANTED_TIERS = [
   {
     name: "a restored region leaves its rows in the generation that has ended",
     file: `${SUMMARY}/border/index-audit.ts`,
-    from: "isOutdated: isOfEarlier && !this.#hasRenewed",
+    from: "isOutdated: isOfEarlier",
     to: "isOutdated: false",
     test: HISTORIES,
   },

@@ -28,6 +28,18 @@ export function appErrorOf(thrown: unknown, url: string, path: string): unknown 
   return errorOf({ ...(cause as object | undefined), code, detail: message, hint }, message);
 }
 
+/** An agent answers 404 with this code only for a route that it lacks. An unknown worker, app or row has a code of its own. */
+export function isMissingRoute(thrown: unknown): thrown is PatinaError {
+  return thrown instanceof PatinaError && thrown.status === 404 && thrown.code === "bad-request";
+}
+
+/** For a route that this release declares, so the caller has not misspelt it. */
+export function missingRoute(url: string, { message }: PatinaError): AppError {
+  return new AppError("bad-request", `${url} runs an older release, or belongs to the other tier (${message})`, {
+    hint: "Run `patina status`, which names the agents that need an upgrade.",
+  });
+}
+
 export function brokenOff(url: string, why: unknown): AppError {
   const reason = messageOf(why instanceof Error && why.cause instanceof Error ? why.cause : why);
   return unreachable(`${url} broke off in the middle of its answer: ${reason}`, why);

@@ -179,7 +179,17 @@ test("a declared status is an answer, unless an agent or a proxy sends an error 
     response.writeHead(503, { "content-type": "application/json" }).end('{"message":"no upstream"}');
   });
   await expect(proxy.call(API.getPlacement, { path: { app: "web" } })).rejects.toThrow("answered 503");
-  expect(await lacking.callIfThere(API.listWorkers)).toBeUndefined();
+});
+
+test("a missing route is told from an unknown worker by the error's code", async () => {
+  const [lacking, knowing] = [
+    await clientOf(problem(404, "bad-request")),
+    await clientOf(problem(404, "member-unknown")),
+  ];
+  const path = { name: "nosuch" };
+  expect(await lacking.callIfThere(API.getWorker, { path })).toBeUndefined();
+  await expect(lacking.call(API.getWorker, { path })).rejects.toThrow("runs an older release");
+  await expect(knowing.callIfThere(API.getWorker, { path })).rejects.toMatchObject({ code: "member-unknown" });
 });
 
 test.each(["", ".", ".."])("the name %j is refused, since a URL would drop it", async (name) => {

@@ -13,7 +13,7 @@ import {
   isRefusal,
   linesOf,
   resultIn,
-  PatinaError,
+  type PatinaError,
 } from "@patina/client/transport";
 import {
   type Addressed,
@@ -28,7 +28,7 @@ import {
 import type { History, HistoryChange, HistoryEnd } from "@patina/endpoints";
 import type { OnError } from "./bodies/bulk-load.js";
 import { stringifyExactly } from "./bodies/exact-json.js";
-import { appErrorOf, brokenOff, notJson } from "./client-errors.js";
+import { appErrorOf, brokenOff, isMissingRoute, missingRoute, notJson } from "./client-errors.js";
 import { identifiedFetch, type Sign } from "./client-fetch.js";
 import { deadlineSignal } from "./deadline.js";
 
@@ -105,9 +105,18 @@ export class PatinaClient {
     return (await this.#call(route, options)) as Answer<R>;
   }
 
-  /** Like `call`, but undefined if the agent lacks the thing, or lacks the route because of its tier or its release. */
+  /** Like `call`, but undefined if the agent lacks the route, as a router lacks those of workers. Other 404s are thrown. */
   async callIfThere<R extends Route>(route: R, ...[options]: Rest<R>): Promise<Answer<R> | undefined> {
     return (await this.#call(route, options, true)) as Answer<R> | undefined;
+  }
+
+  /** Adds the version from the metrics if `/readyz` lacks it, as it does up to 0.4.0. It stays undefined if the caller may not read them. */
+  async readiness(knownVersion?: string): Promise<Answer<typeof API.getReadiness>> {
+    const readiness = await this.call(API.getReadiness);
+    const metrics = async (): Promise<string> => this.text(API.getMetrics.path).catch(() => "");
+    const version =
+      readiness.version ?? knownVersion ?? /^patina_info\{.*version="([^"]*)"/m.exec(await metrics())?.[1];
+    return version === undefined ? readiness : { ...readiness, version };
   }
 
   async transact(statements: readonly unknown[]): Promise<TransactionResult> {
@@ -187,7 +196,10 @@ export class PatinaClient {
     try {
       return await this.#send(path, { ...options, method }, { isWrite: !isRepeatable, isAnswer, read });
     } catch (thrown) {
-      if (mayLack && thrown instanceof PatinaError && thrown.status === 404) return undefined;
+      if (isMissingRoute(thrown)) {
+        if (mayLack) return undefined;
+        throw missingRoute(this.url, thrown);
+      }
       throw appErrorOf(thrown, this.url, path);
     }
   }

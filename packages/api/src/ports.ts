@@ -136,6 +136,8 @@ export interface Readiness {
   readonly problems?: readonly string[];
   /** The warnings with their names and remedies. */
   readonly findings?: Answer<Api["getReadiness"]>["findings"];
+  /** The release that this agent runs. */
+  readonly version?: string;
   /** When this agent's certificate has ended, in ISO 8601. */
   readonly certificate_ended?: string;
   /** Set if an operator has to act: a stable error code and the remedy. */

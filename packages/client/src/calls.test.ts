@@ -90,16 +90,11 @@ test("a write goes on to the next agent after a wrong URL, or a connection that 
 test("a watch leaves an agent that never begins its answer", { timeout: 30_000 }, async () => {
   const silent = await serve(() => undefined);
   const router = await serve(
-    (_, response) => void response.write('{"snapshot":{"app":"a","regions":[]},"token":"1"}\n'),
+    (_, response) => void response.write('{"snapshot":{"app":"a","regions":[],"complete":true},"token":"1"}\n'),
   );
   const watch = connect([silent.url, router.url], { timeoutMs: 200 }).watch("a");
   expect((await watch.next()).value).toMatchObject({ result: "absent" });
   await watch.return();
-});
-
-test("a watch at a worker fails with the remedy", async () => {
-  const worker = await serve((_, response) => void response.write('{"region":"iad","machines":[]}\n'));
-  await expect(connect(worker.url).watch("a").next()).rejects.toMatchObject({ code: "bad-request", retryable: false });
 });
 
 test.each([
@@ -222,26 +217,18 @@ test("a watch does not return to a first agent that cannot tell where the app is
   expect([seen, a.requests, b.requests, retried.length]).toEqual([["b", "a"], 4, 1, 1]);
 });
 
-test("an earlier agent's watch gets its list from that agent, without a lost region, and starts over if that fails", async () => {
-  const regions = [{ region: "fra" }, { region: "iad" }, { region: "syd", contact: "lost" }];
-  const endpoints = ["iad", "fra", "syd"].map((region) => ({
-    region,
-    health: region === "syd" ? "critical" : "passing",
-  }));
-  const paths: unknown[] = [];
-  const earlier = await serve(({ url }, response) => {
-    if (paths.push(url) === 2) response.destroy();
-    else if (url?.includes("/watch") === true)
-      response.write(`${JSON.stringify({ snapshot: { app: "web", regions }, token: "1" })}\n`);
-    else response.end(JSON.stringify({ result: "found", complete: false, endpoints }));
-  });
-  const watch = connect(earlier.url, { onRetry: () => undefined }).watch("web", { tags: ["a"] });
-  expect((await watch.next()).value).toMatchObject({
-    complete: false,
-    endpoints: endpoints.slice(0, 2),
-    regions: [regions[1], regions[0], regions[2]],
-  });
+test("a watch passes over agents of 0.3.0 and older, whose lists ignore the tags, and reports them", async () => {
+  const snapshotOf = (more: object): string =>
+    `${JSON.stringify({ snapshot: { app: "web", regions: [{ region: "iad" }], ...more }, token: "1" })}\n`;
+  const older = await serve((_, response) => void response.write(snapshotOf({ endpoints: [{ id: "untagged" }] })));
+  const oldest = await serve((_, response) => void response.write('{"region":"iad","machines":[]}\n'));
+  const current = await serve((_, response) => void response.write(snapshotOf({ endpoints: [], complete: true })));
+  const reported: string[] = [];
+  const patina = connect([older.url, oldest.url, current.url], { onRetry: ({ message }) => reported.push(message) });
+  const watch = patina.watch("web", { tags: ["a"] });
+  expect((await watch.next()).value).toMatchObject({ endpoints: [], complete: true });
   await watch.return();
-  const asked = ["/v1/apps/web/watch?everywhere=true&tag=a", "/v1/apps/web/endpoints?tag=a"];
-  expect(paths).toEqual([...asked, ...asked]);
+  expect(reported).toEqual(
+    [older, oldest].map(({ url }): unknown => expect.stringContaining(`${url} runs Patina 0.3.0 or older`)),
+  );
 });

@@ -75,7 +75,7 @@ function lookBack<T>(caller: Caller, answered: string, request: Call<T>, present
   });
 }
 
-export async function askOne<T>(
+async function askOne<T>(
   { agents, timeoutMs, signal }: Caller,
   url: string,
   request: Call<T>,

@@ -102,7 +102,7 @@ export interface EndpointList {
   readonly missing?: readonly { readonly region: string; readonly reason: string }[];
 }
 
-/** The app's list after a change. Agents of 0.3.0 and before leave `complete` out. */
+/** The app's list after a change. */
 type Listed = Pick<Placement, "endpoints" | "complete"> & { readonly token: string };
 
 /** An event of a watch. */
@@ -135,17 +135,6 @@ export function placementAfter(before: Placement | undefined, event: WatchEvent)
     ...(endpoints !== undefined && { endpoints }),
     ...(complete !== undefined && { complete }),
   });
-}
-
-/** What today's agents would have sent, made of an earlier agent's placement and its answer at `/endpoints`. */
-export function withList({ app, regions }: Placement, list: EndpointList | undefined): Placement {
-  if (list === undefined) return withResult({ app, regions, complete: false });
-  const lost = new Set(regions.filter(({ contact }) => contact === "lost").map(({ region }) => region));
-  const reachable = list.endpoints.filter(({ region, health }) => health === "passing" || !lost.has(region));
-  const endpoints = reachable.length > 0 ? reachable : list.endpoints;
-  const order = [...new Set([...endpoints, ...regions].map(({ region }) => region))];
-  const ordered = regions.toSorted((a, b) => order.indexOf(a.region) - order.indexOf(b.region));
-  return withResult({ app, regions: ordered, endpoints, complete: list.complete });
 }
 
 function withResult(state: Omit<Placement, "result">): Placement {

@@ -1,9 +1,9 @@
 /** Asks where an app runs, once or for good. */
 import type { Ask } from "./agents.js";
-import { type Answer, askOne, type Call, call, type Caller } from "./calls.js";
+import { type Answer, type Call, call, type Caller } from "./calls.js";
 import { errorOf, PatinaError } from "./patina-error.js";
 import { isNoWorse, type Listing } from "./gaps.js";
-import { type EndpointList, type Placement, placementAfter, type WatchEvent, withList } from "./placement.js";
+import { type EndpointList, type Placement, placementAfter, type WatchEvent } from "./placement.js";
 import { follow, type Follower, warn } from "./streams.js";
 import { segmentOf } from "./values.js";
 
@@ -78,35 +78,36 @@ export async function* watch(
   let present: Listing = {};
   /** The agents that have had no list since the last one. */
   const unable = new Set<string>();
-  const read = async (events: readonly unknown[], url: string): Promise<Placement[]> => {
+  const read = (events: readonly unknown[], url: string): Placement[] => {
     const states: Placement[] = [];
     const before = state;
     let reached = token;
     for (const event of events as readonly WatchEvent[]) {
       if (Object.keys(event).length === 0) continue; // Keeps the connection open.
-      if ("region" in event && typeof event.region === "string") throw onlyRoutersWatch();
+      if ("region" in event && typeof event.region === "string") throw agentTooOld(url);
       state = placementAfter(state, event);
       reached = "token" in event ? event.token : undefined;
       if (state !== undefined && !isUnknown(event)) states.push(state);
     }
     const last = states.at(-1);
-    const isOfEarlierAgent = last !== undefined && last.complete === undefined;
-    token = undefined; // If the question below fails, these events must come again.
-    const told = isOfEarlierAgent ? [await listedAt(follower, url, last, options)] : states;
-    const hasList = told.at(-1)?.endpoints !== undefined && state === last;
+    token = undefined; // After an error below, the watch starts over with a snapshot.
+    if (last !== undefined && last.complete === undefined) throw agentTooOld(url);
+    const hasList = last?.endpoints !== undefined && state === last;
     if (hasList) unable.clear();
     else if (state !== before && state !== undefined && !unable.has(url)) {
       // Another agent may know. The last one that is asked keeps the watch, and tells as soon as it can.
       if (unable.add(url).size < follower.agents.urls.length) throw appUnknown(app);
       (follower.onRetry ?? warn)(appUnknown(app));
     }
-    [token, present] = [reached, told.at(-1) ?? present];
-    return told;
+    [token, present] = [reached, last ?? present];
+    return states;
   };
   const next = (): Ask => ({ path: pathOf(app, "watch", { ...wanted, from: token }) });
   const isPassed = (event: unknown): boolean => {
     const tried = placementAfter(undefined, event as WatchEvent);
-    return tried?.endpoints !== undefined && (unable.size > 0 || isNoWorse(tried, present));
+    return (
+      tried?.endpoints !== undefined && tried.complete !== undefined && (unable.size > 0 || isNoWorse(tried, present))
+    );
   };
   const trial = { ask: next(), isPassed };
   for await (const states of follow(follower, { next, read, trial })) yield* states;
@@ -117,20 +118,8 @@ function isUnknown(event: WatchEvent): boolean {
   return "snapshot" in event && event.snapshot.missing !== undefined;
 }
 
-/** The watches of 0.3.0 and before select nothing, order regions by name, and have no shares. So an event only says when to ask for the list. */
-async function listedAt(caller: Caller, url: string, state: Placement, options: WatchOptions): Promise<Placement> {
-  if (state.result === "absent") return { ...state, endpoints: [], complete: true };
-  const wanted = selectionOf(options);
-  const outcome = await askOne(caller, url, listCall<EndpointList>(state.app, "endpoints", wanted));
-  if ("value" in outcome) return withList(state, outcome.value);
-  const { error } = outcome;
-  if (error.code === "app-unknown") return withList(state, undefined);
-  // Routers of 0.1.0 lack the route. Their own list has to do, unless it would have machines that the caller has ruled out.
-  if (error.status === 404 && options.tags === undefined && options.regions === undefined) return state;
-  throw error;
-}
-
-function onlyRoutersWatch(): PatinaError {
-  const message = "this worker is of an earlier release, in which only routers watch placements";
-  return new PatinaError("bad-request", message, { status: 400, hint: "Connect to the global agents for `watch`." });
+/** A watch of 0.3.0 or older ignores `tags` and `regions`, so its lists must not be used. The status makes the client try the next agent. */
+function agentTooOld(url: string): PatinaError {
+  const message = `${url} runs Patina 0.3.0 or older, whose watches this client cannot use`;
+  return new PatinaError("not-ready", message, { status: 503, hint: "Upgrade that agent." });
 }

@@ -16,7 +16,7 @@ export interface Stream<T> {
   readonly next: () => Ask;
   readonly onOpen?: (headers: Headers) => void;
   /** Turns the events that arrive together into what the stream yields. An error counts as one of the agent at `url`. */
-  readonly read: (events: readonly unknown[], url: string) => T[] | Promise<T[]>;
+  readonly read: (events: readonly unknown[], url: string) => T[];
   /** True if the next request will not meet this error again. */
   readonly isMended?: (error: PatinaError) => boolean;
   /** Only for an app's list, which returns to the agent that was named first: what to ask there, and the first event that shows it is back. */
@@ -47,7 +47,7 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
       // Each failure doubles the time, so that a live query with a slow first run still opens.
       for await (const lines of open(staying, url, stream, Math.min(OPEN_MAX_MS, timeoutMs * 2 ** failures))) {
         const events = lines.map((line): unknown => JSON.parse(line));
-        const read = await stream.read(events, url);
+        const read = stream.read(events, url);
         [failures, unusable] = [0, undefined];
         if (stream.trial !== undefined && read.length > 0) agents.preference.noteAnswer(url);
         yield read; // The consumer throws if an error among the events will last.

@@ -61,6 +61,7 @@ export interface DaemonOptions {
 }
 
 export interface DaemonParts {
+  readonly version: string;
   readonly config: DaemonConfig;
   readonly log: Logger;
   readonly dataDir: DataDir;
@@ -147,6 +148,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     integrity: new Integrity(driver, maintenance),
     maintenance,
     metrics,
+    version,
     apiUrl,
     security: watch,
     access,

@@ -329,7 +329,8 @@ export class Daemon {
       eviction: (node) => store.members.eviction(node),
       readiness: () => {
         const others = [...lag.reasons(), ...this.#tierReasons()];
-        return readinessOf(driver, store, others, findings, this.#parts.shutOut(), this.#parts.security?.ended);
+        const { shutOut, security, version } = this.#parts;
+        return { ...readinessOf(driver, store, others, findings, shutOut(), security?.ended), version };
       },
       metrics: () => metrics.text(),
     };

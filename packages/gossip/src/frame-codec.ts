@@ -34,8 +34,8 @@ const KINDS = [
   "repairing",
   "relay",
   "heads",
-  "snapshot-want",
-  "snapshot",
+  undefined, // The types 10 and 11 belonged to protocol 1, and must not be reused.
+  undefined,
   "recent",
   "holdings-want",
   "piece-want",
@@ -119,10 +119,6 @@ export function encodeFrame(frame: Frame): Uint8Array {
       writer.varint(frame.links.length);
       for (const { origin, version, chain } of frame.links) writer.hex(origin).varint(version).u64(chain);
       return writer.done();
-    case "snapshot-want":
-      return writer.bytes(frame.after).done();
-    case "snapshot":
-      return writePiece(writer, frame).done();
     case "piece-want":
       return writer.varint(frame.previous).bytes(frame.after).done();
     case "piece":
@@ -202,10 +198,6 @@ function readBody(kind: Frame["kind"] | undefined, reader: ByteReader, config: G
       return { kind, stamp: readHlc(reader), applied: readHeads(reader, config.originsMax) };
     case "links":
       return { kind, links: Array.from({ length: reader.count(LINKS_MAX) }, () => readLink(reader)) };
-    case "snapshot-want":
-      return { kind, after: reader.bytes(CURSOR_BYTES_MAX) };
-    case "snapshot":
-      return { kind, ...readPiece(reader, config) };
     case "piece-want":
       return { kind, previous: reader.varint(), after: reader.bytes(CURSOR_BYTES_MAX) };
     case "piece":

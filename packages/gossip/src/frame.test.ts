@@ -153,18 +153,6 @@ describe("frames", () => {
     [{ kind: "repaired", isComplete: true }, "0601"],
     [{ kind: "relay", interval: { low: 0, high: 2 ** 32 }, changes: [] }, "080000" + "0000ffffffff00"],
     [{ kind: "heads", heads: new Map([[origin, 7]]) }, `0901${origin}07`],
-    [{ kind: "snapshot-want", after: new Uint8Array([1, 2]) }, "0a020102"],
-    [
-      {
-        kind: "snapshot",
-        holdings: new Map(),
-        dependencies: new Map(),
-        changes: [],
-        after: new Uint8Array([3]),
-        next: new Uint8Array(),
-      },
-      "0b000000010300",
-    ],
     [{ kind: "start", boot: 300, address: "a:1" }, "80ac0203613a31"],
     [{ kind: "outlived", boot: 300, address: "a:1", isThere: true }, "81ac0203613a3101"],
     [{ kind: "reach-want", nodes: ["0b".repeat(16)] }, `8201${"0b".repeat(16)}`],

@@ -116,14 +116,12 @@ export type Frame =
   | { readonly kind: "repairing"; readonly dependencies: Heads }
   | { readonly kind: "relay"; readonly interval: Interval; readonly changes: readonly Change[] }
   | { readonly kind: "heads"; readonly heads: Heads }
-  | { readonly kind: "snapshot-want"; readonly after: Uint8Array }
-  | ({ readonly kind: "snapshot" } & SnapshotPiece)
   | ({ readonly kind: "start" } & Start)
   /** `isThere`: the later process has a stream to the sender right now. Otherwise the sender believes it gone. */
   | ({ readonly kind: "outlived"; readonly isThere: boolean } & Start)
-  /** `copy`: the receiver's database, if it once reported all of these versions as held on disk. */
+  /** `copy` is unused. It keeps its place in the bytes, and agents of 0.4.0 still fill it. */
   | { readonly kind: "forgotten"; readonly heads: Heads; readonly copy: OriginId | undefined }
-  /** Only earlier releases fill `applied`, and read it. */
+  /** `applied` is unused and empty. It keeps its place in the bytes. */
   | { readonly kind: "horizon"; readonly stamp: Hlc; readonly applied: Heads }
   | { readonly kind: "settled"; readonly heads: Heads }
   | { readonly kind: "differs" }

@@ -34,14 +34,7 @@ export { groupCount, groupOf, type Interval, intervalOf } from "./groups.js";
 export { HeadGossip } from "./heads.js";
 export { Inbox, type SliceScope } from "./inbox.js";
 export { canHelp, needFrom } from "./need.js";
-export {
-  BRIEF_FROM,
-  describeProtocol,
-  haveCommonVersion,
-  MARKS_FROM,
-  PROTOCOL,
-  type ProtocolRange,
-} from "./protocol-range.js";
+export { describeProtocol, haveCommonVersion, PROTOCOL, type ProtocolRange } from "./protocol-range.js";
 export { SeenCache } from "./seen-cache.js";
 export { Stability } from "./stability.js";
 export { Topology } from "./topology.js";

@@ -17,7 +17,6 @@ export const MARKS_MAX = 8;
 export const LAPSES_MAX = 48;
 const STALE = 1;
 const STUCK = 2;
-/** Agents of 0.3.0 read only the flags above. */
 const PARTIAL = 4;
 const LEASES = { shift: 3, mask: 0b111 } as const;
 

@@ -9,13 +9,8 @@ export interface ProtocolRange {
   readonly newest: number;
 }
 
-export const PROTOCOL: ProtocolRange = { oldest: 1, newest: 3 };
-
-/** From this version on, frames may leave out origins that have not changed. */
-export const BRIEF_FROM = 2;
-
-/** From this version on, a member answers `mark-want`. */
-export const MARKS_FROM = 3;
+/** Releases 0.3.0 and 0.4.0 speak version 3. Older releases do not, so their streams are refused. */
+export const PROTOCOL: ProtocolRange = { oldest: 3, newest: 3 };
 
 /** Do both ends of a stream speak some common version? */
 export function haveCommonVersion(mine: ProtocolRange, theirs: ProtocolRange): boolean {

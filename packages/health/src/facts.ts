@@ -34,7 +34,7 @@ export interface AgentFacts {
 export interface Backup {
   /** Since the newest checkpoint. Null without one. */
   readonly ageMs: number | null;
-  /** For how long changes have waited for a checkpoint. Agents of 0.3.0 do not say. */
+  /** For how long changes have waited for a checkpoint. Undefined if the observer cannot tell. */
   readonly waitingMs?: number | undefined;
 }
 

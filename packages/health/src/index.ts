@@ -10,5 +10,6 @@ export { type AgentFacts, type ClusterFacts, type FleetFacts, GLOBAL, type HurtA
 export { APPS, type Finding, nextStepOf, remedyIn, shellWord, withEffects, workerOf } from "./finding.js";
 export { causeText, judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
+export { isSupported } from "./releases.js";
 export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
 export { ago, backlogText, count, duration, number } from "./words.js";

@@ -119,13 +119,25 @@ test("no finding is lost or goes below a milder one", () => {
   fc.assert(property);
 });
 
-test("an agent of 0.3.0 names no finding, and keeps its severities", () => {
+test.each([
+  ["0.1.0", ["old-release"]],
+  ["0.3.0", ["old-release"]],
+  ["0.4.0", []],
+  ["0.10.0", []],
+  ["1.0.0", []],
+  [undefined, []],
+])("an agent of version %s gets the findings %j", (version, names) => {
+  expect(reportedIn({ version }).map(({ name }) => name)).toEqual(names);
+});
+
+test("an agent of 0.3.0 is reported, and its unnamed findings keep their severities", () => {
   expect(reportedIn({ warnings: ["a", "b"], problems: ["b"] }).map(({ severity }) => severity)).toEqual([
     "warning",
     "problem",
   ]);
   const report = {
-    workers: { alive: 1, dead: 2, differs: 1 },
+    by: "w",
+    workers: { alive: 1, dead: 2 },
     notices: [{ worker: "w", text: "a" }],
     checkpoints: null,
   };
@@ -133,13 +145,13 @@ test("an agent of 0.3.0 names no finding, and keeps its severities", () => {
     judgeFleet({ clusters: [factsOfReport("iad", report)] }).map(({ title, severity }) => [title, severity]),
   ).toEqual([
     ["2 workers in iad do not answer", "problem"],
-    ["an agent in iad has other rows than a peer", "problem"],
+    ["w in iad runs an unsupported release", "warning"],
     ["w in iad reports a fault", "warning"],
   ]);
 });
 
 test("a silent region's last report is not judged", () => {
-  const report = { workers: { dead: 1 }, notices: [], checkpoints: null };
+  const report = { by: "w", workers: { dead: 1 }, notices: [], checkpoints: null };
   const facts = factsOfRegion({ region: "syd", grade: "stale", heardAgeMs: 20_000, failure: "timeout", report });
   expect(judgeFleet({ clusters: [facts] })).toMatchObject([
     { title: "syd does not answer", effects: [{ name: "silent-region" }] },

@@ -86,7 +86,7 @@ const OTHERS = {
   "down-apps":           ["warning", "is down", "List them with `patina apps list --health down`", "guide/operate/troubleshooting.md#an-app-has-no-endpoints"],
   "degraded-apps":       ["warning", "is served only by other regions", HURT, "guide/operate/troubleshooting.md#an-app-has-no-endpoints"],
   "hurt-apps":           ["warning", "has no passing machine", "Run `patina apps explain APP`", "guide/operate/troubleshooting.md#an-app-has-no-endpoints"],
-  "uncounted-apps":      ["note",    "has not counted all its apps", "Ask again in a minute. Agents of 0.3.0 do not count", "guide/operate/monitoring.md#the-health-of-apps"],
+  "uncounted-apps":      ["note",    "has not counted all its apps", "Ask again in a minute", "guide/operate/monitoring.md#the-health-of-apps"],
   "waiting-agents":      ["problem", "has agents that wait for the store", DOCTOR, "runbooks/damaged-checkpoint.md"],
   "lost-routers":        ["problem", "does not answer", "Start the routers", "runbooks/lost-global-tier.md"],
   "pending-restore":     ["problem", "has a pending restore", "Wait a minute, and run `patina status` again", "guide/operate/events.md#destructive-commands"],
@@ -108,6 +108,7 @@ const OTHERS = {
   "unread-store":        ["warning", "has a store that this host cannot read", "Read its agents' logs", "guide/operate/checkpoints.md#starting-without-the-store"],
   "unchecked-cluster":   ["warning", "refuses your credential", "Use a credential that may read it", "guide/operate/security.md#who-may-call-the-api"],
   "unreached-agents":    ["warning", "has agents out of reach", "For a direct view, run `patina status` inside the fleet's network", "guide/operate/install.md"],
+  "old-release":         ["warning", "runs an unsupported release", "Upgrade Patina on that host, and restart its agent", "guide/operate/upgrading.md#from-an-older-release"],
   unnamed:               ["warning", "reports a fault", "Follow the agent's own words", "guide/operate/monitoring.md#findings"],
 } as const satisfies Record<string, Kind>;
 

@@ -1,4 +1,4 @@
-/** Reads facts from the documents that agents and routers give, also from those of 0.3.0, which name no finding. */
+/** Reads facts from the documents that agents and routers give. */
 import {
   type AgentFacts,
   type Backup,
@@ -8,9 +8,11 @@ import {
   type HurtApps,
   type Reported,
 } from "./facts.js";
+import { isSupported, oldRelease } from "./releases.js";
 import { count } from "./words.js";
 
 interface Readiness {
+  readonly version?: string | undefined;
   readonly warnings?: readonly string[] | undefined;
   readonly problems?: readonly string[] | undefined;
   readonly findings?: readonly Reported[] | undefined;
@@ -18,6 +20,7 @@ interface Readiness {
 
 /** One agent's summary of its cluster. */
 export interface Report {
+  readonly by: string;
   readonly workers: Readonly<Partial<Record<string, number>>>;
   readonly unwell?:
     | readonly (Pick<AgentFacts, "forMs" | "reasons" | "successor" | "removal"> & {
@@ -49,21 +52,26 @@ export interface Overview {
 /** A suspected agent is still heard, so it is no finding. */
 const STATES = { dead: "silent", stopped: "stopped", behind: "unready" } as const;
 
-export function reportedIn({ findings, warnings = [], problems = [] }: Readiness): readonly Reported[] {
-  return (
+/** An agent of an unsupported release names no findings. Its warnings still count, so that none of its problems is hidden. */
+export function reportedIn({ version, findings, warnings = [], problems = [] }: Readiness): readonly Reported[] {
+  const own =
     findings ??
-    warnings.map((text) => ({ name: "unnamed", severity: problems.includes(text) ? "problem" : "warning", text }))
-  );
+    warnings.map((text): Reported => ({
+      name: "unnamed",
+      severity: problems.includes(text) ? "problem" : "warning",
+      text,
+    }));
+  return version === undefined || isSupported(version) ? own : [oldRelease(version), ...own];
 }
 
-export function factsOfReport(cluster: string, { workers, unwell, notices, checkpoints }: Report): ClusterFacts {
+export function factsOfReport(cluster: string, { by, workers, unwell, notices, checkpoints }: Report): ClusterFacts {
   const ailing = Object.entries(STATES).flatMap(([tile, state]): AgentFacts[] => {
     const named =
       unwell?.filter((it) => it.state === tile).map(({ worker, ...rest }) => ({ ...rest, name: worker, state })) ?? [];
     const agents = (workers[tile] ?? 0) - named.length;
     return agents <= 0 ? named : [...named, { name: count(agents, "agent"), state, agents }];
   });
-  // The reasons of an agent that is not ready are among the notices too, for readers of 0.3.0.
+  // The reasons of an agent that is not ready are both in `unwell` and among the notices.
   const reporting = notices
     .filter(({ name }) => name !== "unready-agent")
     .map(
@@ -81,17 +89,8 @@ export function factsOfReport(cluster: string, { workers, unwell, notices, check
         reported: [{ name, severity, text }],
       }),
     );
-  const differing = unwell === undefined ? (workers["differs"] ?? 0) : 0;
-  if (differing > 0) {
-    const reported = [
-      {
-        name: "differing-copies",
-        severity: "problem",
-        text: "it has the same versions as a peer, but other rows",
-      } as const,
-    ];
-    reporting.push({ name: "an agent", state: "running", agents: differing, reported });
-  }
+  // Every supported release sends `unwell`.
+  if (unwell === undefined) reporting.push({ name: by, state: "running", reported: [oldRelease()] });
   return { cluster, agents: [...ailing, ...reporting], backup: checkpoints ?? undefined };
 }
 

@@ -68,8 +68,6 @@ export interface MachineAt {
   readonly notedMs?: number | undefined;
   /** The region's clock. */
   readonly nowMs?: number | undefined;
-  /** Its agent is of an earlier release, whose notes have no life, are never open, and bind it until they are deleted. */
-  readonly isEarlier?: boolean;
 }
 
 /** The row that a step was decided on; null if there was none. Without a time, the row may have been updated since. */

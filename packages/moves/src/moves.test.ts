@@ -7,9 +7,8 @@ import { planSettling } from "./settle.js";
 
 const rowIn = (region: string, app = "web"): MachineRow => ({ id: "m", app, address: `${region}:80` });
 
-/** As an agent of release b5eda3d tells it. */
 function at(region: string, app: string | undefined, note?: MoveNote): MachineAt {
-  return { region, row: app === undefined ? undefined : rowIn(region, app), app, note, isEarlier: true };
+  return { region, row: app === undefined ? undefined : rowIn(region, app), app, note };
 }
 
 function answerOf({ region, row, note }: MachineAt): RegionMachines {
@@ -22,6 +21,9 @@ const plan = (to: string, ...places: MachineAt[]) => planMove(places, { to, isWh
 const leaving = at("iad", "web", { number: 1, state: "leaving", region: "fra" });
 const gone = at("iad", undefined, { number: 1, state: "gone", region: "fra", row: rowIn("fra") });
 const here = at("fra", "web", { number: 1, state: "here", region: "iad" });
+/** A mover reopens such an arrival before it changes the old region. */
+const reopened = at("fra", "web", { number: 1, state: "here", region: "iad", open: true });
+const REOPENING = { step: { kind: "stay", region: "fra", note: reopened.note } };
 const ended = at("fra", undefined, here.note);
 
 describe("notes of release b5eda3d", () => {
@@ -32,14 +34,20 @@ describe("notes of release b5eda3d", () => {
 
   test("let a move be cancelled after its arrival, also in several attempts", () => {
     const note = { number: 2, state: "here", region: "fra" } as const;
-    expect(plan("iad", leaving, here)).toMatchObject({ step: { kind: "stay", region: "iad", note } });
+    expect(plan("iad", leaving, here)).toMatchObject(REOPENING);
+    expect(plan("iad", leaving, reopened)).toMatchObject({ step: { kind: "stay", region: "iad", note } });
     expect(listed(at("iad", "web", note), here)).toEqual(["iad"]);
-    expect(plan("iad", at("iad", "web", note), here)).toMatchObject({ step: { kind: "depart", region: "fra" } });
+    const open = { ...note, open: true } as const;
+    expect(plan("iad", at("iad", "web", note), here)).toMatchObject({
+      step: { kind: "stay", region: "iad", note: open },
+    });
+    expect(plan("iad", at("iad", "web", open), here)).toMatchObject({ step: { kind: "depart", region: "fra" } });
   });
 
   test("let an interrupted move go on", () => {
     expect(plan("fra", leaving, at("fra", undefined))).toMatchObject({ step: { kind: "arrive", region: "fra" } });
-    expect(plan("fra", leaving, here)).toMatchObject({ step: { kind: "depart", region: "iad", note: gone.note } });
+    expect(plan("fra", leaving, here)).toMatchObject(REOPENING);
+    expect(plan("fra", leaving, reopened)).toMatchObject({ step: { kind: "depart", region: "iad", note: gone.note } });
     expect(plan("fra", gone, here)).toEqual({ kind: "done" });
     expect(plan("syd", leaving, at("fra", undefined), at("syd", undefined))).toMatchObject({ kind: "underway" });
   });
@@ -83,7 +91,7 @@ test("a copy stands in for a region that the index does not list yet, or for a r
 });
 
 test("a row without a note is deleted only if it is older than the move", () => {
-  const arrived = at("fra", "web", { number: 1, state: "here", region: "iad", life: 5, origin: "iad" });
+  const arrived = at("fra", "web", { number: 1, state: "here", region: "iad", life: 5, origin: "iad", open: true });
   const settling = (writtenMs: number) => planSettling([{ ...at("iad", "web"), writtenMs }, arrived], true);
   expect(settling(5)).toMatchObject({ step: { kind: "depart", region: "iad", read: { writtenMs: 5 } } });
   expect(settling(6)).toEqual({ kind: "ambiguous", regions: ["iad", "fra"] });

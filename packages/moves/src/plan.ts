@@ -82,8 +82,7 @@ function arrive(survey: Survey, from: NotedAt, to: MachineAt): MovePlan {
 
 /** The machine has ended. The wanted region stops keeping its id out, and a row that it creates has a life of its own. */
 function release(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
-  const isKeptOut =
-    isNoted(to) && to.note.state === "gone" && (!isOver(to) || to.isEarlier === true) && isSameApp(appOfNote(to), app);
+  const isKeptOut = isNoted(to) && to.note.state === "gone" && !isOver(to) && isSameApp(appOfNote(to), app);
   if (!isKeptOut || !survey.isWhole) return { kind: "absent" };
   const note = firstNote(to, survey.nextNumber, "here", to.region);
   return step({ ...stepAt(to, appOfNote(to)), kind: "stay", note });

@@ -134,7 +134,7 @@ function tidy(survey: Survey, head: NotedAt): Settling | undefined {
 /** A copy is handed out only while the move is open. So the new region's note outlives it, and its absence means a loss. */
 function depart(head: NotedAt, place: MachineAt, kind: "depart" | "stay"): Settling {
   const row = hasNotedRow(head) ? head.row : undefined;
-  if (row !== undefined && head.note.open !== true && head.isEarlier !== true)
+  if (row !== undefined && head.note.open !== true)
     return step({ ...stepAt(head, head.app), kind: "stay", note: { ...head.note, open: true } });
   const app = kind === "depart" ? place.app : appOfNote(head);
   const copy = row !== undefined && isSameApp(app, head.app) && { row };

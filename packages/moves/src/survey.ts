@@ -136,8 +136,8 @@ export function noteOf(noted: Noted, number: number, state: MoveNote["state"], r
 
 /** The first note of a life. */
 export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], region: string): MoveNote {
-  const life = place.isEarlier === true ? {} : { life: Math.max(place.nowMs ?? 0, place.writtenMs ?? 0) };
-  return { number, state, region, ...life, ...(state === "leaving" && "life" in life && { origin: place.region }) };
+  const life = Math.max(place.nowMs ?? 0, place.writtenMs ?? 0);
+  return { number, state, region, life, ...(state === "leaving" && { origin: place.region }) };
 }
 
 /** The part of a step that says where it is taken, and on which row it depends. Workers may update a row while it moves. */

@@ -172,7 +172,6 @@ function cancelledBy(first: readonly Found[], { name }: Region): MovedMachine["c
   return isLeaving || isUndone ? { to: note.region, worker } : undefined;
 }
 
-/** Agents of earlier releases drain nothing, and lack the route. */
 async function warningsOf({ name, client, drained }: Region, worker: string): Promise<string[]> {
   const unlisted = "so no list has the machine";
   const ofRegion =

@@ -3,7 +3,6 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, must } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
 import type { MachineAt, MoveStep } from "@patina/moves";
-import { systemNow } from "@patina/system";
 import { learnApi } from "./caller.js";
 import { findAgent, isDenied } from "./find-agent.js";
 import { agentsOf, type Fleet } from "./fleet-file.js";
@@ -19,11 +18,10 @@ export interface Region {
   readonly name: string;
   readonly client: PatinaClient;
   readonly workers: readonly WorkerDocument[];
-  /** Agents of earlier releases do not tell. */
   readonly drained?: boolean | undefined;
 }
 
-/** What a region has of the machine. Agents of earlier releases lack the optional fields, and refuse newer ones in a step. */
+/** What a region has of the machine. */
 export type Found = Answer<typeof API.getMove>;
 
 type Step = Arguments<typeof API.stepMove>["body"];
@@ -33,7 +31,7 @@ export const STEPS_MAX = 30;
 const PAUSE_MS = 100;
 /** The app's column at agents that do not name it. */
 export const APP_COLUMN = "app";
-/** The stored table, which queries may read at agents of every release that moves machines. */
+/** The stored table of the notes. */
 export const NOTES = "_patina_rows__patina_moves";
 
 /** `failed`: the URLs of agents that are asked last. */
@@ -90,17 +88,16 @@ export async function read(region: Region, key: MachineKey): Promise<Found> {
 
 async function readAt(client: PatinaClient, { id, table }: MachineKey): Promise<Found> {
   const found = await client.call(API.getMove, { path: { id }, query: { table } });
-  if (found.now !== undefined || found.note === null) return found;
-  // Without its age, a note that has outlived its other half would look like a lost arrival.
-  const [stored] = (await client.query([`SELECT app, at FROM ${NOTES} WHERE tbl = ? AND id = ?`, [table, id]])).rows;
-  return stored === undefined ? found : { ...found, note_app: String(stored[0]), noted_at: Number(stored[1]) };
+  if (found.now !== undefined) return found;
+  throw new AppError("bad-request", `${client.url} runs version 0.1.0, which cannot move machines safely`, {
+    hint: "Upgrade that agent, and run the command again.",
+  });
 }
 
 export function placeOf(found: Found): MachineAt {
   const { region, row, note, written_at: writtenMs, note_app: noteApp, noted_at: notedMs, now } = found;
-  const clock = { nowMs: now ?? systemNow().wallMs, isEarlier: now === undefined };
   const app = found.app ?? (typeof row?.[APP_COLUMN] === "string" ? row[APP_COLUMN] : undefined);
-  return { region, row: row ?? undefined, note: note ?? undefined, app, writtenMs, noteApp, notedMs, ...clock };
+  return { region, row: row ?? undefined, note: note ?? undefined, app, writtenMs, noteApp, notedMs, nowMs: now };
 }
 
 /** False if the step came too late. Then nothing has changed, and the next one is decided anew. */
@@ -111,14 +108,9 @@ export async function perform(
   all: readonly Found[],
 ): Promise<boolean> {
   const at = regions.findIndex(({ name }) => name === step.region);
-  const [place, { seen, now }] = [must(regions[at], "the region of a step"), must(all[at], "its answer")];
+  const [place, { seen }] = [must(regions[at], "the region of a step"), must(all[at], "its answer")];
   const { kind, note, app, read: row } = step;
-  const { number, state, region, row: copy } = note;
-  const noted =
-    now === undefined
-      ? { note: { number, state, region, row: copy } }
-      : { note, app, read: row && { app: row.app, written_at: row.writtenMs } };
-  const common = { id, table, seen, ...noted };
+  const common = { id, table, seen, note, app, read: row && { app: row.app, written_at: row.writtenMs } };
   const body: Step = kind === "arrive" ? { ...common, kind, row: step.row } : { ...common, kind };
   try {
     await post(place, body);

@@ -16,9 +16,8 @@ export async function hasTable(region: Region, table: string): Promise<boolean> 
   return (await ask(region, async (client) => client.query([sql, [table]]))).rows.length > 0;
 }
 
-/** Agents of the first release have no notes, and the notes of a dropped table mean nothing. */
+/** The notes of a dropped table mean nothing. */
 export async function notesIn(region: Region): Promise<NoteRead[]> {
-  if (!(await hasTable(region, NOTES))) return [];
   const sql = `SELECT tbl, id, app, at, note FROM ${NOTES} WHERE tbl IN (SELECT name FROM sqlite_schema)`;
   const { rows } = await ask(region, async (client) => client.query(sql));
   return rows.map(([table, id, app, at, note]) => ({
@@ -54,7 +53,7 @@ async function placesIn(
   return ids.map((id) => {
     const { row = null, writtenMs = 0 } = rows.get(id) ?? {};
     const app = row?.[column ?? ""];
-    const written = row !== null && now !== undefined && { written_at: writtenMs };
+    const written = row !== null && { written_at: writtenMs };
     const named = row !== null && column !== undefined && { app: isName(app) ? String(app) : "" };
     const found = { region: name, row, worker: null, note: null, seen: null, ...(now !== undefined && { now }) };
     return placeOf({ ...found, ...written, ...named, ...noted.get(id) });

@@ -78,10 +78,10 @@ export class Lease {
   }
 
   async #send(body: Statement): Promise<void> {
-    await this.#client.callIfThere(API.renewRegistrar, { path: this.#path, body, timeoutMs: ANSWER_WITHIN_MS });
+    await this.#client.call(API.renewRegistrar, { path: this.#path, body, timeoutMs: ANSWER_WITHIN_MS });
   }
 
   async end(): Promise<void> {
-    await this.#client.callIfThere(API.forgetRegistrar, { path: this.#path });
+    await this.#client.call(API.forgetRegistrar, { path: this.#path });
   }
 }

@@ -9,7 +9,7 @@ export type Row = Readonly<Record<"app" | "state" | "address" | "tags" | "meta",
 /** By the id without its prefix. */
 export type StoredRows = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
 
-/** Regions of the first release lack these columns. */
+/** A schema from the first release lacks these columns. */
 const OPTIONAL = ["tags", "meta"];
 /** A table without the column loses nothing that a user has written. */
 const UNASKED_TAGS = ["", JSON.stringify([FAILING_TAG])];
@@ -56,7 +56,7 @@ export class OwnRows {
     const sql = "SELECT * FROM machines WHERE worker = ? AND instr(id, ?) = 1";
     const { columns, rows } = await this.#client.query([sql, [this.#worker, this.#prefix]]);
     const mayShare = rows.length > 0 && this.#worker !== NO_WORKER;
-    const foreign = new Set(mayShare ? (await this.#client.callIfThere(API.listNamesakeMachines))?.ids : []);
+    const foreign = new Set(mayShare ? (await this.#client.call(API.listNamesakeMachines)).ids : []);
     const objects = rows
       .map((cells) => Object.fromEntries(columns.map((name, at) => [name, cells[at]])))
       .filter((row) => !foreign.has(String(row["id"])));

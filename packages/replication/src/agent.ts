@@ -101,7 +101,6 @@ export class Agent {
       downAtLastStopMs,
       seeds,
       joining: this.#joining,
-      protocols: this.#streams,
     });
     this.#hasSynced = seeds.length === 0;
   }
@@ -382,7 +381,7 @@ export class Agent {
         if (frame.kind === "mark" || frame.kind === "lapses")
           return [...heard, ...this.#marks.onAnswer(from, frame, now)];
         if (frame.kind === "holdings" || frame.kind === "recent") this.#joining.onHoldings(frame.holdings);
-        if (frame.kind === "piece" || frame.kind === "snapshot") this.#marks.noteCopied(now);
+        if (frame.kind === "piece") this.#marks.noteCopied(now);
         return [...heard, ...this.#replicate(this.#replica.onFrame(from, frame, now)), ...this.#releaseWrites(now)];
       }
     }

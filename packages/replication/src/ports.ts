@@ -183,9 +183,3 @@ export interface StorePort {
   /** Syncs everything that is held to disk, before other members are told of it. Throws `store-failed`. */
   makeDurable(): void;
 }
-
-/** What the greetings of peers have said. */
-export interface PeerProtocols {
-  /** Whether the peer reads frames that leave out origins. */
-  readsBrief(peer: NodeId): boolean;
-}

@@ -81,8 +81,8 @@ class Tiers {
       this.bytes += JSON.stringify(sums).length;
       return { kind: "sums", sums };
     }
-    const isWanted = asked.parts && amongParts(asked.parts);
-    const apps = this.fib.appsAfter("", Infinity).filter((app) => isWanted?.(partOf(app)) !== false);
+    const isWanted = amongParts(asked.parts);
+    const apps = this.fib.appsAfter("", Infinity).filter((app) => isWanted(partOf(app)));
     this.rowsRead += apps.length;
     return {
       kind: "index",

@@ -34,7 +34,7 @@ beforeEach(async () => {
   [refused, bodies, logged, isReplaced] = [[], [], [], true];
   global = createServer((request, response) => {
     const { method, url = "" } = request;
-    if (url.startsWith("/v1/placements/")) return void response.writeHead(404).end('{"code": "route-unknown"}');
+    if (url.startsWith(API.sumPlacements.path)) return void response.end('{"rows": 0, "sums": [0]}');
     if (method === "GET") return void response.end('{"rows": [], "next": null}');
     // Refusals begin with the first rows. A heartbeat that is refused before the first audit would leave no rows to send.
     const isRefused = isReplaced && (refused.length > 0 || url === API.publish.path);

@@ -52,7 +52,7 @@ function start(wrap: (view: RegionView) => RegionView = (view) => view): void {
   step({ kind: "start" });
 }
 
-/** Simulates global agents without sums that accept everything at once if they answer. A test answers their audits. */
+/** Simulates global agents whose sums always differ, and that accept everything at once if they answer. A test answers their audits. */
 function step(input: BorderInput): void {
   for (const effect of border.handle(input, { monotonicMs: nowMs, wallMs: WALL_MS + nowMs })) {
     if (effect.kind === "wake") {
@@ -61,7 +61,7 @@ function step(input: BorderInput): void {
     }
     told.push(effect);
     if (effect.kind === "send") step({ kind: isAnswered ? "sent" : "send-failed" });
-    if (effect.kind === "read-sums") step({ kind: "sums", sums: undefined });
+    if (effect.kind === "read-sums") step({ kind: "sums", sums: { rows: 0, sums: [] } });
   }
 }
 
@@ -206,7 +206,7 @@ test("rows sent after the index was requested are not repaired from its old cont
   const rows = told.flatMap((effect) => (effect.kind === "send" ? effect.rows : []));
   const before = rows.map(({ app, class: cls, highWater }) => ({ app, class: cls, generation: 1, highWater }));
   runFor(defaultBorderConfig.auditMs);
-  expect(told).toContainEqual({ kind: "read-index", to: 0, parts: undefined });
+  expect(told).toContainEqual(expect.objectContaining({ kind: "read-index", to: 0 }));
   write([
     machine(0, 1, "stopped"),
     machine(APPS * 7 + 3, 1),

@@ -29,7 +29,7 @@ type IndexPage = Answer<typeof API.listPlacements>;
 type WireRow = NonNullable<IndexPage["withdrawn"]>[number] & { readonly class?: string };
 
 /** The usual sizes of answers, for their deadlines. */
-const BYTES = { sum: 16, pageOfParts: 50_000, pageOfAll: 200_000 } as const;
+const BYTES = { sum: 16, pageOfParts: 50_000 } as const;
 
 export class GlobalClient {
   readonly #options: GlobalClientOptions;
@@ -66,28 +66,22 @@ export class GlobalClient {
     return { ageMs: known.ageMs, by: known.apis[0] ?? "" };
   }
 
-  /** Undefined from a global agent of a release without sums. */
-  async readSums(to: number, count: number): Promise<IndexSums | undefined> {
+  async readSums(to: number, count: number): Promise<IndexSums> {
     const query = { region: this.#options.region, count };
-    return this.#client(to, count * BYTES.sum).callIfThere(API.sumPlacements, { query });
+    return this.#client(to, count * BYTES.sum).call(API.sumPlacements, { query });
   }
 
-  /**
-   * Reads page by page. Rows that change meanwhile may appear in their old or new state. A global agent of a release without parts
-   * returns all rows.
-   */
-  async readIndex(to: number, parts: IndexParts | undefined): Promise<IndexedRow[]> {
-    const { region } = this.#options;
-    const [ofParts, ofAll] = [this.#client(to, BYTES.pageOfParts), this.#client(to, BYTES.pageOfAll)];
-    const asked = parts && { region, count: parts.count, wanted: parts.wanted.join(".") };
-    const some =
-      asked &&
-      (await readPages(async (from) => ofParts.callIfThere(API.listPlacementParts, { query: { ...asked, ...from } })));
-    if (some !== undefined) return some;
-    const all = await readPages(async (from) => {
-      return ofAll.call(API.listPlacements, { query: { region, ...(from ?? { withdrawn: true }) } });
-    });
-    return must(all, "the pages of the index");
+  /** Reads page by page. Rows that change meanwhile may appear in their old or new state. */
+  async readIndex(to: number, { count, wanted }: IndexParts): Promise<IndexedRow[]> {
+    const client = this.#client(to, BYTES.pageOfParts);
+    const asked = { region: this.#options.region, count, wanted: wanted.join(".") };
+    const rows: IndexedRow[] = [];
+    for (let from = {}; ;) {
+      const page = await client.call(API.listPlacementParts, { query: { ...asked, ...from } });
+      for (const row of [...(page.withdrawn ?? []), ...page.rows]) rows.push(indexedRowOf(row));
+      if (page.next === null) return rows;
+      from = { after: page.next };
+    }
   }
 
   /** `bytes`: how much the request and its answer may carry. */
@@ -96,18 +90,6 @@ export class GlobalClient {
     const timeoutMs = BORDER.answerMs + Math.ceil((1000 * bytes) / BORDER.slowestBytesPerSecond);
     return new PatinaClient(must(apis()[to], "a global agent"), { timeoutMs, sign });
   }
-}
-
-/** Undefined if the global agent lacks the route. */
-async function readPages(
-  read: (from: { readonly after: string } | undefined) => Promise<IndexPage | undefined>,
-): Promise<IndexedRow[] | undefined> {
-  const rows: IndexedRow[] = [];
-  for (let page = await read(undefined); page !== undefined; page = await read({ after: page.next })) {
-    for (const row of [...(page.withdrawn ?? []), ...page.rows]) rows.push(indexedRowOf(row));
-    if (page.next === null) return rows;
-  }
-  return undefined;
 }
 
 function indexedRowOf({ app, class: cls, generation, high_water: highWater }: WireRow): IndexedRow {

@@ -1,4 +1,4 @@
-/** What routers of earlier releases receive, also from an agent that has not caught up. */
+/** What the readers of these streams receive, also from an agent that has not caught up. */
 import { FRESH } from "@patina/daemon/testing";
 import type { AgentEvent } from "@patina/replication";
 import { defaultEndpointRules as rules } from "@patina/endpoints";

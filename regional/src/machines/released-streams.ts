@@ -1,5 +1,5 @@
 /**
- * The streams that routers of earlier releases follow, and programs may: `/v1/apps/:app/watch` and `/v1/catalog`. Each is a reader of the
+ * The streams that programs and polling routers follow: `/v1/apps/:app/watch` and `/v1/catalog`. Each is a reader of the
  * feed that links use, in another format.
  */
 import { AppError, Shares } from "@patina/base";

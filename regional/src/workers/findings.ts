@@ -156,12 +156,12 @@ function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | un
   if (silent.length === 0) return undefined;
   const sources = silent.map(({ source }) => source).join(" and ");
   const remedy = store.refusesWrites
-    ? "A registrar cannot write its changes until the disk takes writes, and agents of 0.3.0 list the machines until then"
+    ? "A registrar cannot write its changes until the disk takes writes"
     : "Start `patina register` and read its log, or delete its rows with `patina register --leave`";
   return `no registrar vouches for this worker's ${sources} machines, so they do not pass. ${remedy}`;
 }
 
-/** One agent reports each for its region. Until the lapse that is the holder, since the agent in charge may be of 0.2.0. */
+/** One agent reports each silent cluster: the holder of its lease, or after the lapse the coordinator. All releases in a region must agree on this. */
 function silentClusters({ store }: HostAgent, workers: Workers, lifeCycle: LifeCycle): string | undefined {
   const leases = store.registrars.of(NO_WORKER);
   const isOwn = ({ isLapsed, boot: holder }: RegistrarState): boolean =>

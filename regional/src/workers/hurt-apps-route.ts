@@ -39,7 +39,7 @@ export function serveHealth(app: Hono, { daemon, workers, detail, endpointRules 
   return health.knownHurt;
 }
 
-/** Undefined if this agent has the lowest id itself, or if that member is silent or of 0.3.0. */
+/** Undefined if this agent has the lowest id itself, or if that member does not answer. */
 async function askInCharge(daemon: Daemon): Promise<Answer<typeof API.listHurtApps> | undefined> {
   const lower = daemon.members().filter(({ state, nodeId }) => state === "alive" && nodeId < daemon.nodeId);
   if (lower.length === 0) return undefined;

@@ -146,7 +146,7 @@ export class OwnName {
     const { orders, members } = this.#daemon.store;
     const { shutdown } = orders.of(this.#worker);
     if (shutdown === undefined || this.runningNamesakes.length > 0) return [];
-    // Earlier releases do not say whose shutdown it is.
+    // An order that an earlier release has stored does not name its node.
     const gone = others.filter((node) => (shutdown.detail === "" ? shutdown.atMs < namedMs : node === shutdown.detail));
     if (gone.length === 0) return [];
     return [

@@ -101,7 +101,7 @@ async function adopt({ daemon, workers }: WorkerRouteParts, worker: string): Pro
   while (daemon.store.orders.of(worker)[`adoption/${holder}`] !== undefined) {
     if (monotonicMs() > deadlineMs) {
       throw new AppError("not-ready", `the host of worker ${worker} has the order to adopt, and has not obeyed yet`, {
-        hint: "The order counts for an hour, and that agent's log says what holds it up. If it is of 0.3.0, send this request to it.",
+        hint: "The order counts for an hour, and that agent's log says what holds it up.",
       });
     }
     await delay(LOOK_EVERY_MS);

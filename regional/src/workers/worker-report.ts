@@ -50,7 +50,7 @@ async function hostsOf(
       state: workers.stateOf(node),
       forMs: forMs < 0 ? null : Math.round(forMs),
       api: apis.get(node) ?? null,
-      version: (node === heard ? own.version : undefined) ?? null,
+      version: (node === heard ? own.readiness?.version : undefined) ?? null,
     };
   });
   const orderOf = ({ node, forMs }: (typeof hosts)[number]): number =>
@@ -62,17 +62,15 @@ async function hostsOf(
   };
 }
 
-/** The metrics have the version, also at agents of earlier releases. */
 async function ask(api: string | undefined) {
   const client = api === undefined ? undefined : new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   const [readiness, metrics = ""] = await Promise.all([
-    client?.call(API.getReadiness).catch(() => undefined),
+    client?.readiness().catch(() => undefined),
     client?.text("/metrics").catch(() => undefined),
   ]);
   const uptime = /^patina_uptime_seconds (\d+)/m.exec(metrics)?.[1];
   return {
     readiness,
-    version: /^patina_info\{.*version="([^"]*)"/m.exec(metrics)?.[1],
     upMs: uptime === undefined ? undefined : 1000 * Number(uptime),
   };
 }

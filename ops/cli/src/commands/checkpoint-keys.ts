@@ -160,12 +160,11 @@ async function namedFleet(options: CommonOptions & { force?: boolean }): Promise
 async function refuseNeededKey(url: string, { keys }: KeyRing, fleet: Fleet | undefined): Promise<void> {
   if (fleet === undefined) return note("No agent was asked for its keys, since no fleet is named.");
   const isNamed = storesOf(fleet).includes(url);
-  const { lacking, unknown } = keyUsers(
+  const lacking = keyUsers(
     await surveyFleet(fleet),
     keys.map(({ id }) => id),
     isNamed,
   );
-  if (unknown.length > 0) note(`Agents of an earlier release do not name their keys: ${unknown.join(", ")}.`);
   if (lacking.length === 0) return;
   throw new AppError(
     "not-ready",

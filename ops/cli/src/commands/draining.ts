@@ -100,7 +100,7 @@ export async function drainWith<T extends Progress>(order: Order<T>, flags: Wait
       "not-ready",
       `the drain is ordered, but these agents still list the machines: ${listing.join(", ")}`,
       {
-        hint: "Run `patina status`: they may be cut off. Agents of earlier releases do not follow drains, and need an upgrade.",
+        hint: "Run `patina status`: they may be cut off.",
       },
     );
   }

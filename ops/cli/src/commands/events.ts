@@ -1,18 +1,8 @@
 /** `patina events`: who did what, when and why, and whether it finished. */
-import { PatinaClient } from "@patina/api/client";
 import { asAppError, ERRORS, messageOf } from "@patina/base";
 import { type Answer, API, EVENTS_PAGE } from "@patina/contract";
 import { pendingText } from "@patina/health";
-import {
-  agentsOfCluster,
-  findAgent,
-  type Fleet,
-  type FleetAgent,
-  GLOBAL_CLUSTER,
-  isDenied,
-  isUnreachable,
-  mapLimited,
-} from "@patina/operator";
+import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isDenied, isUnreachable } from "@patina/operator";
 import { type Command, InvalidArgumentError } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
@@ -31,7 +21,6 @@ interface Flags extends CommonOptions {
 }
 
 const SHOWN = 50;
-const TIMEOUT_MS = 3000;
 
 export function addEvents(program: Command): void {
   withCommon(program.command("events").description("list who did what, when and why, the newest first"))
@@ -69,27 +58,13 @@ async function events(flags: Flags): Promise<void> {
 }
 
 async function eventsOf(fleet: Fleet, cluster: string, { since, action, limit }: Flags): Promise<Event[]> {
-  const agents = agentsOfCluster(fleet, cluster);
-  const client = await findAgent(agents, cluster);
-  const ask = async (agent: PatinaClient) => agent.callIfThere(API.listEvents, { query: { since, action, limit } });
-  const [answer, pending] = await Promise.all([askAnyUpgraded(client, agents, ask), pendingRestoreAt(client.url)]);
-  if (answer === undefined) note(`left out ${cluster}: ${client.url} runs an earlier release`);
+  const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
+  const [answer, pending] = await Promise.all([
+    client.call(API.listEvents, { query: { since, action, limit } }),
+    pendingRestoreAt(client.url),
+  ]);
   if (pending !== undefined) note(`${pc.yellow("pending")} ${pendingText(cluster, pending)}`);
-  return (answer?.events ?? []).map((event) => ({ cluster, ...event }));
-}
-
-/** During an upgrade, any upgraded agent has the whole record. `ask` returns undefined for an agent of an earlier release. */
-export async function askAnyUpgraded<T>(
-  first: PatinaClient,
-  agents: readonly FleetAgent[],
-  ask: (agent: PatinaClient) => Promise<T | undefined>,
-): Promise<T | undefined> {
-  let answer = await ask(first);
-  await mapLimited(agents, async ({ api }) => {
-    const found = answer ?? (await ask(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch(() => undefined));
-    answer ??= found;
-  });
-  return answer;
+  return answer.events.map((event) => ({ cluster, ...event }));
 }
 
 function rowOf({ at, cluster, action, subject, detail, outcome, by, user, from, reason }: Event): unknown[] {

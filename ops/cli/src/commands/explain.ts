@@ -29,9 +29,7 @@ async function explain(app: string, options: CommonOptions & { near?: string; ta
   const [tiers, shares] = await Promise.all([
     router.call(API.explain, asked),
     // A name that cannot be published has no shares, and the explanation says why.
-    appNameProblem(app) === undefined
-      ? router.callIfThere(API.getShares, { ...asked, query: { near, tag } })
-      : undefined,
+    appNameProblem(app) === undefined ? router.call(API.getShares, { ...asked, query: { near, tag } }) : undefined,
   ]);
   const explained = { ...tiers, shares };
   print(options.output, explained, () => text(explained));
@@ -65,7 +63,6 @@ function text({ app, verdict, router, regions, shares }: Explained): string {
   return `${lines.join("\n")}\n`;
 }
 
-/** A router of an earlier release tells no shares. */
 function sharesText(shares: Explained["shares"]): string[] {
   if (shares === undefined || shares.regions.length === 0) return [];
   const percent = (share: number): string => `${Number((100 * share).toPrecision(3))} %`;

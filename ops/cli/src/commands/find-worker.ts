@@ -11,10 +11,17 @@ interface Flags {
   readonly region?: string;
 }
 
+/** For `catch`, where an unknown worker or an already evicted node is an expected answer. */
+export function ignoreUnknownMember(thrown: unknown): undefined {
+  if (!(thrown instanceof AppError) || thrown.code !== "member-unknown") throw thrown;
+  return undefined;
+}
+
 /** Throws `member-unknown`, and `bad-request` for a name that several regions have. */
 export async function findWorker(fleet: Fleet, worker: string, options: Flags, prefersOwnAgent?: boolean) {
   const path = { name: worker };
-  const ask = async (client: PatinaClient) => client.callIfThere(API.getWorker, { path, query: { apps: true } });
+  const ask = async (client: PatinaClient) =>
+    client.call(API.getWorker, { path, query: { apps: true } }).catch(ignoreUnknownMember);
   const answers = await askRegions(fleet, options, ask, { worker, isFirst: prefersOwnAgent });
   const all = answers.found.filter(({ answer }) => answer !== undefined);
   const [first] = all;
@@ -28,7 +35,7 @@ export async function findWorker(fleet: Fleet, worker: string, options: Flags, p
     answers.isAnyMissing ? "region-unreachable" : "member-unknown",
     `no region that answers has a worker ${worker}`,
     {
-      hint: "`patina workers list` shows the names. Agents of earlier releases need an upgrade for this command.",
+      hint: "`patina workers list` shows the names.",
     },
   );
 }

@@ -124,16 +124,9 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
     `${out} makes ${address} the host ${name} of ${cluster}. It has a private key: copy it there safely, and delete it after use.`,
   );
   note(pc.dim(`  patina join ${out}     # on ${address}`));
-  if (isNewSigner) noteBeforeEnrolling(cluster);
   if (others.length === 0) return;
   note("These hosts have to join again before others enrol, to learn of the signer:");
   await writeFiles(fleet, others, join(dirname(out), "machines"), false);
-}
-
-function noteBeforeEnrolling(region: string): void {
-  note(
-    `Upgrade the agents of ${region} and the routers first: earlier releases accept any certificate that a signer makes.`,
-  );
 }
 
 interface TokenFlags {

@@ -94,7 +94,7 @@ async function handOver(table: string, key: string[], options: HandoffFlags): Pr
 
 /** A row may go to a worker that is still to come, so a misspelt name is no error. */
 async function warnIfAbsent(client: PatinaClient, worker: string): Promise<void> {
-  const known = await client.callIfThere(API.listWorkers).catch(() => undefined); // The caller may lack the right.
+  const known = await client.call(API.listWorkers).catch(() => undefined); // The caller may lack the right.
   if (known === undefined || known.workers.some((it) => it.worker === worker)) return;
   note(
     `${pc.yellow("warning")} no agent runs as worker ${printable(worker)}. If that is a mistake, take the row back with \`patina handoff --claim\``,

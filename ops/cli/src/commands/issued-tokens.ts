@@ -19,7 +19,7 @@ export interface KeepFlags {
 /** The valid tokens that a revocation of these credentials would end, and the join tokens whose extension it would. Changes nothing. */
 export async function tokensEndingWith(fleet: Fleet, cluster: string, ids: readonly string[]): Promise<IssuedToken[]> {
   const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
-  const { tokens = [], join_tokens: joins = [] } = (await client.callIfThere(API.listTokens)) ?? {};
+  const { tokens, join_tokens: joins = [] } = await client.call(API.listTokens);
   return [...tokens, ...joins].filter(
     ({ issuers = [], problem }) => problem === undefined && issuers.some((id) => ids.includes(id)),
   );

@@ -59,8 +59,7 @@ async function members(options: CommonOptions & { region?: string; global?: bool
     try {
       const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
       documents.push(await client.call(API.listMembers));
-      const named =
-        cluster === "global" || options.output === "json" ? undefined : await client.callIfThere(API.listWorkers);
+      const named = cluster === "global" || options.output === "json" ? undefined : await client.call(API.listWorkers);
       for (const { node, worker } of named?.workers ?? []) names.set(node, worker);
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;

@@ -17,6 +17,7 @@ import { ReportedEvent } from "../operations/operation.js";
 import { counted, note, print } from "../output.js";
 import { withHostFiles } from "./dir-option.js";
 import { orderingAgent } from "./draining.js";
+import { ignoreUnknownMember } from "./find-worker.js";
 import type { FilesFlags } from "./fleet-keys.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
@@ -73,10 +74,7 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
     if (own[0]?.signer === true) plan.push(`${name} is no signer in ${to}, and keeps the signers' key of ${from}`);
   }
   if (!(await confirmed(flags, plan))) return;
-  for (const name of workers) {
-    if ((await agent.callIfThere(API.awaitTransfer, { path: { name } })) === undefined)
-      note(`${from} runs an earlier release, so finish the split within a minute after ${name} has stopped.`);
-  }
+  for (const name of workers) await agent.call(API.awaitTransfer, { path: { name } });
   const moving = listed
     .filter(({ name }) => workers.includes(name))
     .map((it) => ({ ...it, cluster: to, signer: undefined }));
@@ -195,5 +193,5 @@ async function end({ fleet, from, flags }: Split, source: PatinaClient, worker: 
   };
   for (const node of nodes) await revokeHost(others, from, node, undefined);
   (await directoryOf(fleet, flags.dir))?.forgetKey({ cluster: from, name: worker, address: "" });
-  for (const node of nodes) await source.callIfThere(API.evictMember, { path: { node } });
+  for (const node of nodes) await source.call(API.evictMember, { path: { node } }).catch(ignoreUnknownMember);
 }

@@ -21,9 +21,9 @@ export type Revoked = Answer<typeof API.revoke>;
 
 type Request = (client: PatinaClient) => Promise<Revoked>;
 
-/** The first agent that answers, and knows the request, decides. The others are then told, and named on stderr if they do not answer. */
+/** The first agent that answers decides. The others are then told, and named on stderr if they do not answer. */
 export async function revokeAtEach(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
-  const answer = await decide(agents, cluster, request);
+  const answer = await request(await anyAgent(agents, cluster));
   await tellEach(agents, request, "until it hears from its peers");
   return answer;
 }
@@ -57,33 +57,6 @@ export function revokedText(what: string, { tokens = [] }: Revoked): string {
   return [`${what} is revoked`, ...ended, ""].join("\n");
 }
 
-/** Passes over agents of earlier releases. Throws `switched-off` if no other answers. */
-async function decide(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
-  for (let left = agents; ;) {
-    const client = await anyAgent(left, cluster).catch((thrown: unknown) => {
-      if (left === agents) throw thrown;
-      throw new AppError(
-        "switched-off",
-        `every agent of ${cluster} that answers is of a release without revocations of this kind`,
-        {
-          hint: "Upgrade one of them. Until then, `patina revoke token ID --keep-issued` ends a token.",
-        },
-      );
-    });
-    try {
-      return await request(client);
-    } catch (thrown) {
-      if (!isOfEarlierRelease(thrown)) throw thrown;
-      left = left.filter(({ api }) => new PatinaClient(api).url !== client.url);
-    }
-  }
-}
-
-function isOfEarlierRelease(thrown: unknown): boolean {
-  const { code, message } = asAppError(thrown);
-  return code === "bad-request" && /no such route|Unrecognized key.*"keep"/.test(message);
-}
-
 /** Asks several at once, because hosts are often revoked when many of them are gone. */
 async function anyAgent(agents: readonly FleetAgent[], cluster: string): Promise<PatinaClient> {
   let found: PatinaClient | undefined;
@@ -106,8 +79,7 @@ async function tellEach(agents: readonly FleetAgent[], request: Request, until: 
       if (code === "row-absent") return; // Gossip has removed the token there already.
       // A credential that has revoked itself is refused by the agents that know.
       if (code === "credential-refused" && message.includes("revoked")) return;
-      const isOld = isOfEarlierRelease(thrown) && message.includes("no such route");
-      note(`${name} may accept it ${isOld ? "until it is upgraded" : `${until}: ${messageOf(thrown)}`}`);
+      note(`${name} may accept it ${until}: ${messageOf(thrown)}`);
     });
   });
 }

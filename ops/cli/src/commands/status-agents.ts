@@ -27,7 +27,7 @@ export async function readinessOf(of: FleetAgent): Promise<AgentState> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   // `/readyz` checks no credential.
   const asking = client.call(API.getFleet).then(() => undefined, asAppError);
-  return client.call(API.getReadiness).then(
+  return client.readiness().then(
     async (readiness) => {
       const error = await asking;
       return { agent: name, of, readiness, refusal: error?.code === "credential-refused" ? error.message : undefined };

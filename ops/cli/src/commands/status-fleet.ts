@@ -27,9 +27,7 @@ export async function lookAtFleet(fleet: Fleet): Promise<{ seen: Seen[]; hurt: H
   const routers = lookAt([GLOBAL_CLUSTER, fleet.global]);
   const [regions, hurt] = await Promise.all([
     Promise.all(Object.entries(fleet.regions).map(lookAt)),
-    routers.then(async ({ up }) =>
-      firstAnswer(up, async (it) => it.callIfThere(API.listAppHealth, { query: { limit: 1 } })),
-    ),
+    routers.then(async ({ up }) => firstAnswer(up, async (it) => it.call(API.listAppHealth, { query: { limit: 1 } }))),
   ]);
   const unheard = await unheardRegions((await routers).up, regions);
   const completed = regions.map(async (it): Promise<Seen> => {
@@ -42,15 +40,14 @@ export async function lookAtFleet(fleet: Fleet): Promise<{ seen: Seen[]; hurt: H
 /** Without a router, each region still knows its own hurt apps. */
 async function ownHurtOf({ up, facts }: Seen): Promise<ClusterFacts["hurt"]> {
   if (up.length === 0 || facts.refusal !== undefined) return undefined;
-  const { byCause = {}, isWhole = false } =
-    (await firstAnswer(up, async (it) => it.callIfThere(API.listHurtApps))) ?? {};
+  const { byCause = {}, isWhole = false } = (await firstAnswer(up, async (it) => it.call(API.listHurtApps))) ?? {};
   return { ...tallyOf(facts.cluster, byCause), isWhole };
 }
 
-/** An agent of 0.3.0 has no answer. One that fails is reported by itself. */
+/** An agent that fails has a finding of its own. */
 async function firstAnswer<T>(
   agents: readonly FleetAgent[],
-  ask: (client: PatinaClient) => Promise<T | undefined>,
+  ask: (client: PatinaClient) => Promise<T>,
 ): Promise<T | undefined> {
   for (const { api } of agents.slice(0, ASKED_MAX)) {
     const answer = await ask(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch(() => undefined);

@@ -35,7 +35,7 @@ function isAt(api: string): (member: Member) => boolean {
   return ({ meta }) => meta.api === api;
 }
 
-/** None if the agent is of an earlier release, or the caller may not see revocations. */
+/** None if the caller may not see revocations. */
 async function revokedIn(cluster: string, client: PatinaClient, { members }: Members): Promise<Member[]> {
   const dead = members.filter(({ state }) => state === "dead");
   if (dead.length === 0) return [];

@@ -82,7 +82,7 @@ function withoutEchoes(asked: readonly AgentFacts[], heard: readonly AgentFacts[
 export async function hearsayAt(entrance: Entrance): Promise<Map<string, Hearsay>> {
   const client = new PatinaClient(entrance.api, { timeoutMs: TIMEOUT_MS });
   const ask = async (): Promise<Hearsay[]> => {
-    if (entrance.cluster === GLOBAL_CLUSTER) return ofFleet(client).catch(async () => ofHeartbeats(client));
+    if (entrance.cluster === GLOBAL_CLUSTER) return ofFleet(client);
     const report = await client.call(API.getClusterReport);
     return [{ facts: factsOfReport(entrance.cluster, report), ...countsOf(report) }];
   };
@@ -100,21 +100,6 @@ async function ofFleet(router: PatinaClient): Promise<Hearsay[]> {
     return { facts: factsOfRegion(it), apps: it.apps, ...(it.report && countsOf(it.report)) };
   });
   return [...heard, { facts: factsOfReport(GLOBAL_CLUSTER, routers), ...countsOf(routers) }];
-}
-
-/** For a router of 0.3.0 without the web page. */
-async function ofHeartbeats(router: PatinaClient): Promise<Hearsay[]> {
-  const { regions } = await router.call(API.listRegions);
-  const { members } = await router.call(API.listMembers);
-  const { down } = await router.call(API.getFleet);
-  const agents = members.flatMap(({ nodeId, meta }) =>
-    down.includes(nodeId) ? ({ name: meta.api, state: "silent" } as const) : [],
-  );
-  const heard = regions.map(({ region, apps, grade, ageMs }) => ({
-    facts: factsOfRegion({ region, grade, heardAgeMs: ageMs, failure: null, report: null }),
-    apps,
-  }));
-  return [...heard, { facts: { cluster: GLOBAL_CLUSTER, agents } }];
 }
 
 function countsOf({ workers }: Report): Pick<Hearsay, "agents" | "ready"> {

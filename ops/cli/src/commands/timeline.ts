@@ -1,12 +1,12 @@
 /** `patina timeline`: what has changed, from operations over outages to apps. */
-import { AppError, EXIT, messageOf } from "@patina/base";
+import { EXIT, messageOf } from "@patina/base";
 import { API, TIMELINE_PAGE } from "@patina/contract";
 import { mergeTimelines, type Timeline, type TimelineEntry } from "@patina/endpoints";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
-import { askAnyUpgraded, limitUpTo, outcomeText, secondOf, whoText } from "./events.js";
+import { limitUpTo, outcomeText, secondOf, whoText } from "./events.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { TIME_HELP, timeParameter } from "./typed-times.js";
 
@@ -52,14 +52,8 @@ async function ofFleet(fleet: Fleet, flags: Flags): Promise<Timeline> {
 }
 
 async function ofCluster(fleet: Fleet, cluster: string, { since, limit }: Flags): Promise<Timeline> {
-  const agents = agentsOfCluster(fleet, cluster);
-  const answer = await askAnyUpgraded(await findAgent(agents, cluster), agents, async (agent) =>
-    agent.callIfThere(API.getTimeline, { query: { since, limit } }),
-  );
-  if (answer !== undefined) return answer;
-  throw new AppError("region-unreachable", `no running agent of ${cluster} is new enough for a timeline`, {
-    hint: "`patina events` lists its operations.",
-  });
+  const agent = await findAgent(agentsOfCluster(fleet, cluster), cluster);
+  return agent.call(API.getTimeline, { query: { since, limit } });
 }
 
 function rowOf({ at, cluster, kind, action, subject, detail, outcome, by, user, reason }: TimelineEntry): unknown[] {

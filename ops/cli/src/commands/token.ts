@@ -1,7 +1,7 @@
 /** `patina token create|list|extend|revoke`: tokens for people and programs. `patina callers`: who still has none. */
 import { hashOf, idInToken, LEVELS, newTokenText } from "@patina/api";
 import type { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, durationMs } from "@patina/base";
+import { AppError, durationMs } from "@patina/base";
 import { type Answer, API, type Arguments, type Level } from "@patina/contract";
 import { agentsOfCluster, certificateFor, findAgent, type Fleet } from "@patina/operator";
 import { idInJoinToken, type KeyPair, signGrant } from "@patina/security";
@@ -67,28 +67,23 @@ async function create(options: CreateOptions): Promise<void> {
   const fleet = await fleetOf(options);
   const client = await agentOf(fleet, options);
   const pair = right === "operate" ? certificateFor(fleet, clusterOf(options), process.env) : undefined;
-  const made = (pair && (await createSigned(client, body, pair))) ?? (await client.call(API.createToken, { body }));
+  const made = await (pair === undefined ? client.call(API.createToken, { body }) : createSigned(client, body, pair));
   print(output, made, () => `${made.token}\n`);
   if (output === "table")
     note(pc.dim(`${made.id} may ${right} until ${made.expires}. This is the only time it is shown.`));
 }
 
-/** The agent gets only the token's hash. Undefined at an agent of an earlier release, which knows no signatures. */
+/** The agent gets only the token's hash. */
 async function createSigned(
   client: PatinaClient,
   wanted: Arguments<typeof API.createToken>["body"],
   pair: KeyPair,
-): Promise<TokenDocument | undefined> {
+): Promise<TokenDocument> {
   const { id, token } = newTokenText(newBytes);
   const [hash, at] = [hashOf(token), Math.floor(systemNow().wallMs)];
   const grant = signGrant(pair, { id, hash, expiresMs: at + wanted.expires_in_seconds * 1000 }, at);
   const body = { ...wanted, signed: { id, hash, ...grant } };
-  try {
-    return { ...(await client.call(API.createToken, { body })), token };
-  } catch (thrown) {
-    if (/Unrecognized key.*"signed"/.test(asAppError(thrown).message)) return undefined;
-    throw thrown;
-  }
+  return { ...(await client.call(API.createToken, { body })), token };
 }
 
 async function list(options: ClusterOptions): Promise<void> {

@@ -10,6 +10,7 @@ import { confirmed, destructive, isOnTerminal, type DestructiveFlags } from "../
 import { counted, note, print } from "../output.js";
 import { withDir } from "./dir-option.js";
 import { effectOf, strandedText } from "./drain-effect.js";
+import { ignoreUnknownMember } from "./find-worker.js";
 import { type Host, hostOf, isAlive } from "./host-to-remove.js";
 import { type CommonOptions, fleetOf } from "./options.js";
 import { globalOption } from "./region-option.js";
@@ -122,8 +123,7 @@ async function removeOne({ name, cluster, nodes, client, machines }: Host, flags
     const route = flags.former === true ? API.removeFormerHosts : API.removeWorker;
     return client.call(route, { path: { name }, timeoutMs: REMOVE_TIMEOUT_MS });
   }
-  // A node that is evicted already answers 404.
-  for (const { node } of nodes) await client?.callIfThere(API.evictMember, { path: { node } });
+  for (const { node } of nodes) await client?.call(API.evictMember, { path: { node } }).catch(ignoreUnknownMember);
   return { region: cluster, worker: name, rows: 0 };
 }
 

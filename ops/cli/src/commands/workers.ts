@@ -67,7 +67,7 @@ export function addWorkers(program: Command): void {
 
 async function list(options: Flags & { readonly all?: boolean }): Promise<void> {
   const answers = await askRegions(await fleetOf(options), options, async (client) =>
-    client.callIfThere(API.listWorkers, { query: { details: true } }),
+    client.call(API.listWorkers, { query: { details: true } }),
   );
   if (answers.isAnyMissing) process.exitCode = EXIT.unreachable;
   const isShown = ({ agent, out, machines }: WorkerState & { readonly machines: number }): boolean =>
@@ -76,7 +76,7 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
     agent === "running" ||
     !["removed", "evicted", "renamed"].includes(out ?? "");
   const regions = answers.found.map(({ region, answer }) => {
-    const { drained = false, auto_remove_seconds = null, details } = answer ?? {};
+    const { drained = false, auto_remove_seconds = null, details } = answer;
     if (details === undefined) note(`left out ${region}: its agent runs an earlier release`);
     return { region, drained, auto_remove_seconds, workers: (details ?? []).filter(isShown) };
   });
@@ -132,7 +132,7 @@ async function drainSelf(options: DrainFlags): Promise<void> {
 
 async function resume(name: string | undefined, options: Flags & { readonly adopt?: boolean }): Promise<void> {
   const worker = nameOrSelf(name, options);
-  // An agent of 0.3.0 ignores another agent's order to adopt.
+  // The worker's own agent carries out an adoption, so it is asked first.
   const found =
     worker === undefined ? undefined : await findWorker(await fleetOf(options), worker, options, options.adopt);
   const route = options.adopt === true ? API.adoptMachines : API.resumeWorker;

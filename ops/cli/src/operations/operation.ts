@@ -80,7 +80,7 @@ export class ReportedEvent {
 
   async #tell(end: Partial<End>): Promise<void> {
     await this.#agent
-      ?.callIfThere(API.reportEvent, { body: { ...this.#deed, ...end } })
+      ?.call(API.reportEvent, { body: { ...this.#deed, ...end } })
       .catch((thrown: unknown) => note(pc.dim(`\`patina events\` may lack this: ${messageOf(thrown)}`)));
   }
 }

@@ -185,6 +185,7 @@ test("the tiers and the page", async () => {
   await router.call(API.listAppHealth, { query: { limit: 0 }, status: 400 });
   await router.call(API.findWorkers, { query: { contains: "iad" } });
   await router.call(API.getWorkerOverview, { path: { region: "iad", name: "iad-2" } });
+  await router.call(API.getWorkerOverview, { path: { region: "iad", name: "nosuch" }, status: 404 });
 });
 
 test("workers", async () => {

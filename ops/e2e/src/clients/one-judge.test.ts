@@ -44,7 +44,12 @@ test("the command, the tunnel, the page and the metric agree on each finding's s
     return {
       command: severitiesIn({ clusters: [direct] }),
       tunnel: severitiesIn({ clusters: [factsOfReport("iad", report)] }),
-      page: severitiesIn(factsOfFleet({ regions: [region], routers: { workers: {}, notices: [], checkpoints: null } })),
+      page: severitiesIn(
+        factsOfFleet({
+          regions: [region],
+          routers: { by: "r", workers: {}, unwell: [], notices: [], checkpoints: null },
+        }),
+      ),
       metric: Object.fromEntries(series.map(([, name, severity]) => [name, severity])) as unknown,
     };
   };

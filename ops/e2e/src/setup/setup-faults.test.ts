@@ -40,7 +40,7 @@ test(
   { timeout: 240_000 },
   async () => {
     const [first, second, third] = [fleet.host("iad-1"), fleet.host("iad-2"), fleet.host("iad-3")];
-    expect(await first.readiness()).toEqual({ ready: true, reasons: [] });
+    expect(await first.readiness()).toEqual({ ready: true, reasons: [], version: expect.any(String) });
     const nobody = `127.0.0.1:${await freePorts()}`;
     third.configure({ "gossip.seeds": [first.gossip, second.gossip, nobody] });
     for (const host of fleet.hosts())

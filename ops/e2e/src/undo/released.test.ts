@@ -2,12 +2,8 @@
  * What released versions wrote can be restored, written on, exported, undone to and replayed. Each file in `released/` comes from an agent of that commit: a store
  * with a base and a delta, and the salvage file of a rollback to that delta.
  */
-import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
-import type { AddressInfo } from "node:net";
 import { dirname, join } from "node:path";
-import { text } from "node:stream/consumers";
 import { Database } from "@patina/sqlite";
 import { type Fleet, outputOf, runPatina } from "@patina/testkit";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
@@ -37,21 +33,6 @@ function write(name: string, content: string | Buffer): string {
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(path, content);
   return path;
-}
-
-/** A URL of the agent at which the routes are unknown that the releases lack. */
-async function withReleasedRoutes(): Promise<string> {
-  const forward = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    const path = (request.url ?? "").replace(/^\/v1\/(rewrites|salvage)/, "/none");
-    const answer = await fleet
-      .host("iad-1")
-      .fetch(path, { method: request.method ?? "GET", body: (await text(request)) || null });
-    response.writeHead(answer.status).end(await answer.text());
-  };
-  const proxy = createServer((request, response) => void forward(request, response)).listen(0, "127.0.0.1");
-  onTestFinished(() => void proxy.close());
-  await once(proxy, "listening");
-  return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
 }
 
 /** Also lays out the release's store, and returns its URL. */
@@ -109,10 +90,9 @@ test.each(RELEASES)("the checkpoints and salvage files of %s", { timeout: 120_00
   };
   expect(await exported()).toEqual(CHECKPOINTED);
 
-  const [older, { api }] = [await withReleasedRoutes(), fleet.host("iad-1")];
+  const { api } = fleet.host("iad-1");
   const undoing = ["region", "undo", "iad", "--to", checkpoint, "--yes"];
-  await outputOf(through(older, "salvage", "replay", write("salvage.ndjson", salvage), "--region", "iad"));
-  expect((await through(older, ...undoing)).stderr).toContain("Upgrade this agent first");
+  await outputOf(through(api, "salvage", "replay", write("salvage.ndjson", salvage), "--region", "iad"));
   expect(await agreedRows(fleet, ROWS)).toEqual(["m2 200", "m5 5"]);
   expect(outcomesOf(await through(api, ...undoing))).toEqual({ status: 0, insert: 2, update: 1, delete: 1 });
 

@@ -94,7 +94,6 @@ const LEFT_OUT = new Set([
   "fingerprint",
   "stable",
   "synced",
-  "protocols",
   "gathering",
   "commits",
   "quietRounds",

@@ -3,8 +3,7 @@
  * request costs one round and not the audit. One request is under way at a time.
  *
  *   idle ──► sums ──equal──► idle
- *             ├──some differ──► rows of some parts ──► of the next ones … ──► idle
- *             └──a router without sums──► all rows ──► idle
+ *             └──some differ──► rows of some parts ──► of the next ones … ──► idle
  */
 import { INDEX_PARTS_MAX, type IndexParts } from "@patina/base";
 import type { Summary } from "../summary.js";
@@ -15,8 +14,8 @@ export type AuditRequest = Extract<BorderEffect, { kind: "read-sums" | "read-ind
 
 export class AuditRounds {
   readonly #config: BorderConfig;
-  /** What is still to read. Undefined stands for the whole index. */
-  #rounds: (IndexParts | undefined)[] = [];
+  /** What is still to read. */
+  #rounds: IndexParts[] = [];
   #underWay: AuditRequest | undefined;
   /** The summary's sums when those of the router were requested. */
   #sums: readonly number[] = [];
@@ -39,7 +38,8 @@ export class AuditRounds {
 
   /** The next round, or the start of a new audit. */
   request(to: number, summary: Summary): AuditRequest {
-    if (this.hasRounds) return (this.#underWay = { kind: "read-index", to, parts: this.#rounds[0] });
+    const [parts] = this.#rounds;
+    if (parts !== undefined) return (this.#underWay = { kind: "read-index", to, parts });
     const wanted = Math.max(1, summary.appCount, this.#indexed) / this.#config.rowsPerPart;
     const count = Math.min(INDEX_PARTS_MAX, 2 ** Math.max(0, Math.ceil(Math.log2(wanted))));
     this.#sums = summary.sums(count);
@@ -47,13 +47,9 @@ export class AuditRounds {
   }
 
   /** Returns the parts that differ; undefined if that is not known. */
-  onSums(theirs: IndexSums | undefined, summary: Summary): IndexParts | undefined {
+  onSums(theirs: IndexSums, summary: Summary): IndexParts | undefined {
     const [before, count] = [this.#sums, this.#sums.length];
     [this.#underWay, this.#sums] = [undefined, []];
-    if (theirs === undefined) {
-      this.#rounds = [undefined];
-      return undefined;
-    }
     this.#indexed = theirs.rows;
     const { rowsPerRound } = this.#config;
     // The parts are far too large to read, so the next request asks for more of them.
@@ -79,10 +75,9 @@ export class AuditRounds {
     return true;
   }
 
-  /** A round of parts is repeated. The next router may have sums, so the whole index is not asked for again. */
+  /** The round is repeated. */
   onFailed(): void {
     this.#underWay = undefined;
-    if (this.#rounds[0] === undefined) this.#rounds = [];
   }
 
   /** The publisher has changed, so what differed before means nothing. */

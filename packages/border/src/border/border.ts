@@ -311,7 +311,7 @@ export class Border {
     this.#arm("audit", this.#config.auditMs, now);
   }
 
-  #onSums(sums: IndexSums | undefined, now: Now): void {
+  #onSums(sums: IndexSums, now: Now): void {
     if (this.#rounds.underWay?.kind !== "read-sums") return;
     if (this.#kept === undefined || !this.#isPublishing) return this.#rounds.onFailed();
     const differing = this.#rounds.onSums(sums, this.#kept.summary);

@@ -37,12 +37,11 @@ export interface IndexAuditParts {
 
 /** One of several readings that make up an audit. */
 export interface Round {
-  /** Undefined for the whole index. */
-  readonly parts: IndexParts | undefined;
+  readonly parts: IndexParts;
   readonly isLast: boolean;
 }
 
-const WHOLE: Round = { parts: undefined, isLast: true };
+const WHOLE: Round = { parts: { count: 1, wanted: [0] }, isLast: true };
 
 export class IndexAudit {
   readonly #parts: IndexAuditParts;
@@ -52,16 +51,13 @@ export class IndexAudit {
   #newer = new Map<string, NewerRow>();
   /** Rows of apps that are not here wait for the last round, so that the brake sees how many there are. At most `appsMax`. */
   #ghosts: IndexRow[] = [];
-  /** Routers of the first release ignore an unchanged row of a later generation. They have no sums, and are read as a whole. */
-  #hasRenewed = false;
 
   constructor(parts: IndexAuditParts) {
     this.#parts = parts;
   }
 
-  /** This border begins to publish. Another one may have left rows of an older generation. */
+  /** This border begins to publish. */
   begin(): void {
-    this.#hasRenewed = false;
     this.#ghosts = [];
   }
 
@@ -83,14 +79,13 @@ export class IndexAudit {
   /** The index for the summary. Apps in `unseen` have not been readable since the start, so nothing is known of them. */
   compare(rows: readonly IndexedRow[], unseen: readonly string[], now: Now, { parts, isLast } = WHOLE): IndexRow[] {
     const { summary, config } = this.#parts;
-    const isWanted = parts && amongParts(parts);
-    const isRead = (app: string): boolean => isWanted?.(partOf(app)) !== false;
+    const isWanted = amongParts(parts);
+    const isRead = (app: string): boolean => isWanted(partOf(app));
     const unjudged = new Set([...this.#moved, ...unseen]);
     const newer = new Map([...this.#newer].filter(([app]) => !isRead(app)));
     const judged = rows.filter(({ app }) => isRead(app) && !unjudged.has(app));
     const compared = judged.map((row) => this.#compareRow(row, newer, now));
     this.#newer = newer;
-    this.#hasRenewed = parts === undefined;
     const isGhost = (row: IndexRow): boolean => row.class !== undefined && summary.advertised(row.app) === undefined;
     const ghosts = [...this.#ghosts.filter(isGhost), ...compared.filter(isGhost)];
     this.#ghosts = isLast ? [] : ghosts.slice(0, config.summary.appsMax);
@@ -107,7 +102,7 @@ export class IndexAudit {
     const isOfEarlier = row.generation < generation;
     const here = summary.classOf(app);
     // True for nearly all rows. An agent of the earlier generation could still overwrite its rows, so each is published once more.
-    if (cls === here) return { app, class: cls, isOutdated: isOfEarlier && !this.#hasRenewed };
+    if (cls === here) return { app, class: cls, isOutdated: isOfEarlier };
     const detailHighWater = view.highWater(app);
     // A row of an earlier generation contains nothing that this agent could have missed.
     const highWater = isOfEarlier ? 0n : row.highWater;

@@ -48,7 +48,7 @@ export type BorderInput =
   | { readonly kind: "sent" }
   | { readonly kind: "send-failed" }
   /** Undefined: the global agent is of a release without sums. */
-  | { readonly kind: "sums"; readonly sums: IndexSums | undefined }
+  | { readonly kind: "sums"; readonly sums: IndexSums }
   /** The region's rows in the index, as requested. Rows of other parts are ignored. */
   | { readonly kind: "index"; readonly rows: readonly IndexedRow[] }
   | { readonly kind: "index-failed" }
@@ -72,7 +72,7 @@ export type BorderEffect =
   /** Expects `sums` or `index-failed`. `count`: of parts. */
   | { readonly kind: "read-sums"; readonly to: number; readonly count: number }
   /** Expects `index` or `index-failed`. Without `parts`, it asks for all rows. */
-  | { readonly kind: "read-index"; readonly to: number; readonly parts: IndexParts | undefined }
+  | { readonly kind: "read-index"; readonly to: number; readonly parts: IndexParts }
   /** Expects `standing` or `standing-failed`. */
   | { readonly kind: "read-standing"; readonly to: number }
   | { readonly kind: "wake"; readonly afterMs: number; readonly timer: BorderTimer }

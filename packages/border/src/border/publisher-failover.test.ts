@@ -112,7 +112,7 @@ class Host {
       this.sent.push(...effect.rows);
       this.#step({ kind: "sent" });
     }
-    if (effect.kind === "read-sums") this.#step({ kind: "sums", sums: undefined });
+    if (effect.kind === "read-sums") this.#step({ kind: "sums", sums: { rows: 0, sums: [] } });
     if (effect.kind === "read-index") {
       const rows = apps.map((app) => ({ app, class: "serving", generation: 1, highWater: 1n }) as const);
       this.#step({ kind: "index", rows });

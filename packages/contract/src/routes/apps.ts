@@ -147,7 +147,7 @@ export const appRoutes = declare({
         region: z.string(),
         generation: z.int(),
         apps: z.array(z.object({ app: z.string(), class: placementClass() })),
-        count: z.int().optional().describe("On request. An agent of an earlier release lists the apps instead."),
+        count: z.int().optional().describe("On request."),
       }),
     ),
   },

@@ -55,6 +55,7 @@ export const clusterRoutes = declare({
           .array(reportedFinding())
           .optional()
           .describe(`The warnings with their names and remedies. ${NEWER}`),
+        version: z.string().optional().describe(`The release that this agent runs. ${NEWER}`),
         certificate_ended: z.string().optional().describe("For all callers: when this agent's certificate expired."),
         code: z.string().optional().describe("With `hint`, if an operator has to act."),
         hint: z.string().optional(),

@@ -163,7 +163,7 @@ export const watchLine = named("WatchLine", () => {
   const after = {
     token: z.string().describe("For `from`."),
     endpoints: z.array(endpoint()).optional().describe("As at `/endpoints`, without a lost region beside a live one."),
-    complete: z.boolean().optional().describe("As at `/endpoints`. Absent from agents of 0.3.0 and earlier."),
+    complete: z.boolean().optional().describe("As at `/endpoints`."),
   };
   const snapshot = z.object({
     app: z.string(),

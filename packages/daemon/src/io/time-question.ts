@@ -8,8 +8,7 @@ import { monotonicMs, parseAddress } from "@patina/system";
 /** `PROCESS CLOCK [TRUSTED]`: a random id, and two Unix times in ms. */
 export const TIME_HEADER = "patina-time";
 
-/** `earlier-release`: it has answered without a time. */
-export type TimeAnswer = (TimeWitness & { readonly process: string }) | "earlier-release" | undefined;
+type TimeAnswer = (TimeWitness & { readonly process: string }) | undefined;
 
 /** A slower answer says too little about the time. */
 const ROUND_TRIP_MAX_MS = 2000;
@@ -33,7 +32,6 @@ export async function askTime(address: string, tls: MemberTls | undefined, signa
 }
 
 function answerIn(header: string | string[] | undefined, sentMs: number): TimeAnswer {
-  if (header === undefined) return "earlier-release";
   const [, process, clock, trusted] = /^(\w+) (\d{1,14})(?: (\d{1,14}))?/.exec(String(header)) ?? [];
   const nowMs = monotonicMs();
   if (process === undefined || nowMs - sentMs > ROUND_TRIP_MAX_MS) return undefined;

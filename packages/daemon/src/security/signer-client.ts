@@ -39,7 +39,7 @@ export async function callSigner(call: SignerCall): Promise<unknown> {
 
 /**
  * Asks a member that is no signer for the URLs of signers, which it names in its refusal. The member is not checked: the request has no
- * secret, and `callSigner` checks whoever answers at such a URL. None if it does not answer, or is of an earlier release.
+ * secret, and `callSigner` checks whoever answers at such a URL. None if it does not answer.
  */
 export async function askForSigners(call: Omit<SignerCall, "body">): Promise<string[]> {
   const refusal = await exchange(call, (leaf) => must(leaf, "a certificate")).then(() => undefined, asAppError);

@@ -39,8 +39,6 @@ export class Timekeeper {
   /** This host may have been paused. Both of its clocks then stood still, so only the others can tell. */
   #wasMissed = false;
   #incarnation: number | undefined;
-  /** Only agents of an earlier release have answered. They cannot confirm anything, so the host's clock counts as it does for them. */
-  #isAmongEarlier = false;
   #lastFault: ClockFault["kind"] | undefined;
 
   /** `known` are the gossip addresses of seeds and former members. */
@@ -65,8 +63,7 @@ export class Timekeeper {
   /** Call it before the first write. A host that has never had other members has nobody to wait for. */
   guard(store: AgentDriver["store"], isJoining: boolean, certifiedMs: number): void {
     const knownMs = Math.max(hlcToMs(store.highWater()), certifiedMs);
-    if (knownMs > 0 && !this.#isAmongEarlier && (isJoining || hasOthers(store)))
-      this.#clock.limitTo(knownMs + UNWITNESSED_MS, hostNow());
+    if (knownMs > 0 && (isJoining || hasOthers(store))) this.#clock.limitTo(knownMs + UNWITNESSED_MS, hostNow());
   }
 
   run(parts: RunningParts): void {
@@ -114,7 +111,7 @@ export class Timekeeper {
     const { incarnation } = driver.membership.self;
     if (incarnation !== (this.#incarnation ?? incarnation)) [this.#wasMissed, this.#pauseMs] = [true, 0];
     this.#incarnation = incarnation;
-    const isSettled = (this.#clock.isConfirmed || this.#isAmongEarlier) && fault === undefined && !this.#wasMissed;
+    const isSettled = this.#clock.isConfirmed && fault === undefined && !this.#wasMissed;
     if (this.#isAsking || host.monotonicMs - this.#askedMs < (isSettled ? PAUSE_MS.settled : this.#pauseMs)) return;
     this.#pauseMs = Math.min(PAUSE_MS.max, Math.max(PAUSE_MS.min, 2 * this.#pauseMs));
     const alive = driver.members().flatMap(({ state, address }) => (state === "alive" ? address : []));
@@ -129,15 +126,13 @@ export class Timekeeper {
     const answers = await Promise.all(
       addresses.map(async (address) => askTime(address, tls, signal).catch(() => undefined)),
     );
-    const witnesses = new Map(answers.flatMap((it) => (typeof it === "object" ? [[it.process, it] as const] : [])));
+    const witnesses = new Map(answers.flatMap((it) => (it === undefined ? [] : [[it.process, it] as const])));
     witnesses.delete(this.#process);
     const host = hostNow();
     this.#askedMs = host.monotonicMs;
-    this.#wasMissed &&= witnesses.size === 0 && !answers.includes("earlier-release");
-    this.#isAmongEarlier = witnesses.size === 0 && answers.includes("earlier-release");
-    if (this.#isAmongEarlier) this.#clock.limitTo(undefined, host);
+    this.#wasMissed &&= witnesses.size === 0;
     // Members that run and cannot be asked are a sign of a wrong clock, since TLS checks their certificates by it.
-    if (witnesses.size === 0 && (alive.length === 0 || this.#isAmongEarlier)) this.#clock.followHost(host);
+    if (witnesses.size === 0 && alive.length === 0) this.#clock.followHost(host);
     else this.#clock.hear([...witnesses.values()], host);
   }
 }

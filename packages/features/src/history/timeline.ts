@@ -1,6 +1,6 @@
 /** Puts the timeline together from events, outages and the journal. Manual: ops/guide/operate/events.md. */
 import type { PatinaClient } from "@patina/api";
-import { AppError, messageOf } from "@patina/base";
+import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { mergeTimelines, type Timeline, type TimelineEntry } from "@patina/endpoints";
@@ -38,11 +38,8 @@ export async function fleetTimeline(
   const signal = AbortSignal.timeout(REGION_TIMEOUT_MS);
   const reasonOf = (thrown: unknown): string =>
     signal.aborted ? `no answer within ${duration(REGION_TIMEOUT_MS)}` : messageOf(thrown);
-  const request = async (client: PatinaClient): Promise<Timeline> => {
-    const answer = await client.callIfThere(API.getTimeline, { query, signal, timeoutMs: REGION_TIMEOUT_MS });
-    if (answer !== undefined) return answer;
-    throw new AppError("not-ready", "it runs an earlier release; `patina events` lists its operations");
-  };
+  const request = async (client: PatinaClient): Promise<Timeline> =>
+    client.call(API.getTimeline, { query, signal, timeoutMs: REGION_TIMEOUT_MS });
   const parts = regions()
     .toSorted()
     .map(async (cluster) =>

@@ -1,8 +1,8 @@
 /** Sums up all members of this cluster in one document, since a browser cannot ask 5,000 agents. It works only while somebody asks. */
 import { PatinaClient } from "@patina/api";
-import { type Answer, API } from "@patina/contract";
+import type { Answer, API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { reportedIn, SEVERITIES } from "@patina/health";
+import { isSupported, reportedIn, SEVERITIES } from "@patina/health";
 import { systemNow } from "@patina/system";
 import type { ClusterReport, WorkerState } from "./documents.js";
 import { Roster } from "./roster.js";
@@ -96,7 +96,9 @@ export class ClusterReporter {
     this.#roundMs = monotonicMs;
     if (this.#turn >= running.size) this.#turn = 0;
     for (const [node, api] of [...running].slice(this.#turn, (this.#turn += ASKED_PER_ROUND))) {
-      new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getReadiness).then(
+      // Finding out the version may cost a second request, so only an unsupported one is checked again.
+      const { version = "" } = this.#readiness.get(node) ?? {};
+      new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).readiness(isSupported(version) ? version : undefined).then(
         (readiness) => this.#readiness.set(node, readiness),
         () => this.#readiness.delete(node), // Membership decides whether the agent is dead.
       );

@@ -172,12 +172,7 @@ export class FleetApps {
     const { regions, agents, isSilent } = this.#parts;
     const silent: string[] = [];
     const asked = regions().map(async (region) => {
-      const ask = async () =>
-        agents.ask(
-          region,
-          async (client) => client.callIfThere(API.listHurtApps),
-          (it) => it !== undefined,
-        );
+      const ask = async () => agents.ask(region, async (client) => client.call(API.listHurtApps));
       const answer = this.#answers.get(region) ?? new Latest(ask, EVERY_MS);
       this.#answers.set(region, answer);
       const answered = answer.refresh(REGION_PATIENCE_MS);

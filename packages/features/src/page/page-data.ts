@@ -70,12 +70,7 @@ export class PageData {
   /** Throws `region-unknown`, and as the region does. */
   async worker(region: string, name: string): Promise<WorkerReport> {
     this.#checkName(region);
-    const report = await this.#ask(region, async (client) => {
-      const found = await client.callIfThere(API.getWorkerReport, { path: { name } });
-      if (found !== undefined) return found;
-      const hint = `\`patina workers list --region ${region}\` shows its workers.`;
-      throw new AppError("not-ready", `the agents of ${region} are too old to describe a worker`, { hint });
-    });
+    const report = await this.#ask(region, async (client) => client.call(API.getWorkerReport, { path: { name } }));
     if (report === undefined) throw new AppError("region-unreachable", `${region} does not answer`);
     return report;
   }

@@ -4,7 +4,7 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
-import { foreignStore, manifestKey, type ObjectStore, standingOf } from "@patina/checkpoint";
+import { foreignStore, type ObjectStore, standingOf } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
 import type { AskedAgent } from "./agents.js";
@@ -41,20 +41,20 @@ export async function whyOtherStore(
   if (byStore.size === 0 || byStore.has(objects.url)) return undefined;
   const causes: string[] = [];
   for (const [url, agent] of byStore) {
-    const key = await newestKeyAt(agent, agent.cluster).catch(asAppError);
+    const key = await probeAt(agent).catch(asAppError);
     if (key instanceof AppError)
       causes.push(`${agent.name} uses ${url}, and cannot show that it is the same (${key.message})`);
-    else if (key === undefined || (await objects.head(key)) !== undefined) return undefined;
+    else if ((await objects.head(key)) !== undefined) return undefined;
     else causes.push(`${agent.name} uses ${url}`);
   }
   return causes;
 }
 
-/** Nothing for an agent that restarts, or is of the first release. */
+/** Nothing for an agent that restarts. */
 async function storeOf(agent: FleetAgent): Promise<[string, FleetAgent][]> {
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
-    const { checkpoints } = (await client.callIfThere(API.getFleet)) ?? {};
+    const { checkpoints } = await client.call(API.getFleet);
     return typeof checkpoints === "string" ? [[checkpoints, agent]] : [];
   } catch (thrown) {
     if (isUnreachable(thrown)) return [];
@@ -62,11 +62,6 @@ async function storeOf(agent: FleetAgent): Promise<[string, FleetAgent][]> {
   }
 }
 
-/** An agent of an earlier release writes no probe. Its newest checkpoint still reveals a copy that is behind. */
-async function newestKeyAt({ api }: FleetAgent, cluster: string): Promise<string | undefined> {
-  const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
-  const { key } = (await client.callIfThere(API.probeStore)) ?? {};
-  if (key !== undefined) return key;
-  const newest = (await client.call(API.listCheckpoints)).checkpoints.at(-1);
-  return newest && manifestKey(cluster, newest.id);
+async function probeAt({ api }: FleetAgent): Promise<string> {
+  return (await new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.probeStore)).key;
 }

@@ -92,7 +92,7 @@ async function tombstonesOf(client: PatinaClient, table: TableSchema, keys: read
   return select(client, ["column1", "hlc", "epoch"], from, [table.name]);
 }
 
-/** The notes about a table's machines that moved between regions, by id. Agents of the first release have none. */
+/** The notes about a table's machines that moved between regions, by id. */
 export async function moveNotes(client: PatinaClient, table: TableSchema): Promise<Map<string, string>> {
   return new Map((await selectMoves(client, ["id", "note"], "WHERE tbl = ?", [table.name])) as [string, string][]);
 }
@@ -124,15 +124,13 @@ export async function runningRegistrars(client: PatinaClient): Promise<[worker: 
   return (await selectOwn(client, "_patina_registrars", query)) as [string, string][];
 }
 
-/** From one of the engine's own tables, which agents of earlier releases may lack. */
+/** From one of the engine's own tables. */
 async function selectOwn(
   client: PatinaClient,
   table: string,
   { columns, rest, params }: { readonly columns: readonly string[]; readonly rest: string; readonly params: Key },
 ): Promise<SqlValue[][]> {
-  const name = rowsTable(table);
-  if ((await select(client, ["name"], "sqlite_schema WHERE name = ?", [name])).length === 0) return [];
-  return select(client, columns, `${name} ${rest}`, params);
+  return select(client, columns, `${rowsTable(table)} ${rest}`, params);
 }
 
 /** JSON cannot tell 1 from 1.0, or a large integer from text. So integers and text travel with a letter before them. */

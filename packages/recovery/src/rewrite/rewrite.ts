@@ -13,7 +13,6 @@ import pLimit from "p-limit";
 import { compare, type WantedTable } from "./compare.js";
 import type { LiveCluster } from "./live-cluster.js";
 import { columnsOf } from "./live-rows.js";
-import { writeAtOlderAgent } from "./older-agent.js";
 import { type Difference, Plan, type Share, type WaitingRow } from "./plan.js";
 
 export const ABSENT_OWNERS = ["refuse", "skip", "stand-in"] as const;
@@ -23,8 +22,6 @@ export interface RewriteOptions {
   readonly mayWrite: boolean;
   /** What to do with rows whose owner has no running agent. */
   readonly absentOwners: (typeof ABSENT_OWNERS)[number];
-  /** Whether agents may write that cannot check a row inside its transaction. */
-  readonly acceptsOlderAgents?: true;
   /** Rows to show of each table and outcome. */
   readonly shownMax: number;
   /** Gets the counts before anything is written. */
@@ -37,7 +34,6 @@ interface Writer extends Share {
   readonly client: PatinaClient;
   readonly generation: number;
   readonly isStandIn: boolean;
-  readonly isOlder?: true;
 }
 
 /** Every agent applies every write, so more at once would only keep the region from its other work. */
@@ -63,11 +59,11 @@ export async function rewrite(
     await options.confirm?.(plan.difference(0));
     if (options.mayWrite) {
       const limit = pLimit(WRITERS_AT_ONCE);
-      const willing = await limit.map(writers, async (it) => askWriter(it, options));
+      await limit.map(writers, askWriter);
       const total = writers.reduce((sum, { rows }) => sum + rows, 0);
       let done = 0;
       options.say(`rows to write: ${total}`);
-      await limit.map(willing, async (it) => writeShare(it, plan, (rows) => options.onProgress((done += rows), total)));
+      await limit.map(writers, async (it) => writeShare(it, plan, (rows) => options.onProgress((done += rows), total)));
     }
     return plan.difference(options.shownMax);
   } finally {
@@ -96,16 +92,12 @@ function ownersAbsent(shares: readonly Share[]): AppError {
 }
 
 /** An empty batch meets the same checks as a full one. */
-async function askWriter(writer: Writer, { acceptsOlderAgents }: RewriteOptions): Promise<Writer> {
+async function askWriter(writer: Writer): Promise<void> {
   try {
     await send(writer, []);
-    return writer;
   } catch (cause) {
     const { code, message, hint = "" } = asAppError(cause);
-    const isOlder = message.startsWith("no such route");
-    if (isOlder && acceptsOlderAgents === true && !writer.isStandIn) return { ...writer, isOlder };
-    const remedy = isOlder ? "Upgrade this agent first." : hint;
-    throw new AppError(code, `${writer.client.url}: ${message}`, { cause, hint: `Nothing was changed. ${remedy}` });
+    throw new AppError(code, `${writer.client.url}: ${message}`, { cause, hint: `Nothing was changed. ${hint}` });
   }
 }
 
@@ -128,7 +120,7 @@ async function writeShare(writer: Writer, plan: Plan, onWritten: (rows: number) 
 }
 
 async function send(
-  { client, generation, table, isStandIn, isOlder }: Writer,
+  { client, generation, table, isStandIn }: Writer,
   rows: readonly WaitingRow[],
 ): Promise<RewriteAnswer> {
   const body: RewriteBatch = {
@@ -142,7 +134,6 @@ async function send(
   };
   for (let attempt = 1; ; attempt++) {
     try {
-      if (isOlder === true) return await writeAtOlderAgent(client, table, rows);
       return await client.call(API.rewrite, { body, timeoutMs: WRITE_WITHIN_MS });
     } catch (thrown) {
       if (attempt === ATTEMPTS_MAX || !PASSING.includes(asAppError(thrown).code)) throw thrown;

@@ -64,7 +64,7 @@ export async function replaySalvage(replay: Replay): Promise<Replayed> {
     const tables = cluster.schema.tables.filter(({ name }) => counts.has(name));
     await checkMovesKnown(db, cluster, replay);
     const wanted = await Promise.all(tables.map(async (table) => wantedOf(db, cluster, table)));
-    const difference = await rewrite(cluster, wanted, { ...replay, acceptsOlderAgents: true });
+    const difference = await rewrite(cluster, wanted, replay);
     const rows = [...counts.values()].reduce((a, b) => a + b, 0);
     return { rows, ...difference, finished: replay.mayWrite && difference.unwritten === 0 ? whole : [] };
   } finally {

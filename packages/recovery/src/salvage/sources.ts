@@ -39,9 +39,8 @@ export async function heldFiles(agents: readonly FleetAgent[]): Promise<{ files:
   const lists = await mapLimited(agents, async (agent) => {
     try {
       const client = new PatinaClient(agent.api, { timeoutMs: LIST_WITHIN_MS });
-      const { files } = (await client.callIfThere(API.listSalvage)) ?? {};
-      if (files === undefined) silent.push(`${agent.name} runs an older release: copy its salvage files from its host`);
-      return (files ?? []).map((file) => ({ ...file, agent }));
+      const { files } = await client.call(API.listSalvage);
+      return files.map((file) => ({ ...file, agent }));
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;
       silent.push(`${agent.name} does not answer, and may have salvage files`);

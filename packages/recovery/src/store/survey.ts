@@ -17,9 +17,9 @@ const ANSWER_WITHIN_MS = 10_000;
 export interface RunningHost extends FleetAgent {
   readonly cluster: string;
   readonly node: string;
-  /** Undefined without one, and at the first release. */
+  /** Undefined without one. */
   readonly store: string | undefined;
-  /** The ids in its key file. Undefined at an earlier release. */
+  /** The ids in its key file. Undefined at an agent of 0.2.0 or older. */
   readonly keys: readonly string[] | undefined;
 }
 
@@ -67,7 +67,7 @@ async function ask(
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
     const { self, members } = await client.call(API.listMembers);
-    const { checkpoints, checkpoint_keys: keys, down = [] } = (await client.callIfThere(API.getFleet)) ?? {};
+    const { checkpoints, checkpoint_keys: keys, down } = await client.call(API.getFleet);
     for (const { nodeId, state, meta } of members) {
       if (state === "alive") heard.set(meta.api, true);
       else if ((state === "suspect" || down.includes(nodeId)) && !heard.has(meta.api)) heard.set(meta.api, false);

@@ -227,11 +227,7 @@ export class Marks {
     const { streams } = this.#parts;
     const watermark = this.#watermarkOf(node);
     watermark.noteAsked(nowMs, dueMs);
-    if (!streams.isReachable(node)) return [];
-    if (streams.answersMarks(node)) return streams.send(node, "control", question);
-    // An earlier release tells no version, so its open stream has to do.
-    watermark.trust(nowMs);
-    return [];
+    return streams.isReachable(node) ? streams.send(node, "control", question) : [];
   }
 
   #watermarkOf(node: NodeId): Watermark {

@@ -78,12 +78,6 @@ export class Watermark {
     this.#awaited = this.#awaited.filter(({ atMs }) => atMs > (this.currentAtMs ?? -Infinity));
   }
 
-  /** Takes the member for current without a proof. */
-  trust(nowMs: number): void {
-    this.#moveTo(nowMs, nowMs);
-    [this.proven, this.#awaited] = [undefined, []];
-  }
-
   #moveTo(atMs: number, nowMs: number): boolean {
     const gainedMs = atMs - (this.currentAtMs ?? -Infinity);
     if (gainedMs <= 0) return false;

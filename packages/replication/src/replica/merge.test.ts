@@ -1,6 +1,6 @@
 /** Which rows a merge removes, keeps and brings back. */
 import { type Change, headsOf, Ranges, type RowWrite } from "@patina/base";
-import { beforeEach, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { testAgentConfig as config } from "../config.js";
 import type { MergeReason } from "../protocol.js";
 import { ModelStore } from "../testing/model-store.js";
@@ -28,8 +28,6 @@ function copies(): [ModelStore, ModelStore] {
   return [ours, theirs];
 }
 
-let readsBrief = false;
-
 /** `onPiece` runs before each piece is read. */
 function merge(
   into: ModelStore,
@@ -37,7 +35,7 @@ function merge(
   reason: MergeReason,
   onPiece?: (n: number, merge: Merge) => void,
 ): void {
-  const merging = new Merge(into, config, new EarlyChanges(config), { readsBrief: () => readsBrief });
+  const merging = new Merge(into, config, new EarlyChanges(config));
   const [heard, answerer] = [new Announcements(into), new WantAnswerer(from, config, new TombstoneGc(from, config))];
   const effects = merging.begin(from.node, reason, NOW);
   let pieces = 0;
@@ -45,19 +43,17 @@ function merge(
     if (effect.kind === "wake") effects.push(...merging.sweep(NOW).effects);
     if (effect.kind !== "frame") continue;
     const { frame } = effect;
-    if (frame.kind === "snapshot-want" || frame.kind === "piece-want") {
+    if (frame.kind === "piece-want") {
       onPiece?.(pieces++, merging);
       effects.push(...answerer.piece(into.node, frame, NOW));
-    } else if (frame.kind === "snapshot" || frame.kind === "piece")
+    } else if (frame.kind === "piece")
       effects.push(...merging.onPiece(from.node, frame, heard.take(from.node), NOW).effects);
     else if (frame.kind === "horizon" || frame.kind === "forgotten" || frame.kind === "settled")
       heard.onFrame(from.node, frame);
   }
 }
 
-describe.each([1, 2])("protocol %i", (protocol) => {
-  beforeEach(() => void (readsBrief = protocol === 2));
-
+describe("a merge", () => {
   test("two copies that have both forgotten deletions keep the writes and the deletions of both", () => {
     const [ours, theirs] = copies();
     forgotten(ours, gone("a"), row("x", "1"));

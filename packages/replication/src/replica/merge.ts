@@ -25,7 +25,7 @@ import {
 } from "@patina/base";
 import { isSameCursor, NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import type { PeerProtocols, StorePort } from "../ports.js";
+import type { StorePort } from "../ports.js";
 import type { MergeReason } from "../protocol.js";
 import type { EarlyChanges } from "./early-changes.js";
 import { type Announced, isOutdated } from "./forgetting.js";
@@ -57,12 +57,11 @@ interface Reading {
   readonly reason: MergeReason;
   untilMs: number;
   retries: number;
-  /** The number of the last piece that was merged, in protocol 2; otherwise 0. */
+  /** The number of the last piece that was merged, or 0. */
   previous: number;
 }
 
-/** A piece of protocol 1 has no numbers. */
-export type Piece = SnapshotPiece & { readonly number?: number; readonly previous?: number };
+export type Piece = SnapshotPiece & { readonly number: number; readonly previous: number };
 
 export type Merged = Pick<Reading, "peer" | "reason"> & Pick<Progress, "first" | "hasRecovered" | "unjoined">;
 
@@ -82,14 +81,12 @@ export class Merge {
   readonly #store: StorePort;
   readonly #config: AgentConfig;
   readonly #early: EarlyChanges;
-  readonly #protocols: PeerProtocols;
   #reading: Reading | undefined;
   #progress: Progress | undefined;
   /** The most origins that a peer has reported. */
   #origins = 0;
 
-  constructor(store: StorePort, config: AgentConfig, early: EarlyChanges, protocols: PeerProtocols) {
-    this.#protocols = protocols;
+  constructor(store: StorePort, config: AgentConfig, early: EarlyChanges) {
     this.#store = store;
     this.#config = config;
     this.#early = early;
@@ -141,7 +138,7 @@ export class Merge {
     const reading = this.#reading;
     const isAwaited = !this.isSweeping && isSameCursor(piece.after, this.#progress?.after ?? NO_CURSOR);
     if (reading?.peer !== from || !isAwaited) return { effects: [] };
-    const isSequel = (piece.previous ?? 0) > 0;
+    const isSequel = piece.previous > 0;
     if (isSequel && piece.previous !== reading.previous) return { effects: [] };
     const announced = isSequel ? this.#progress?.announced : announcedNow;
     reading.retries = 0;
@@ -160,7 +157,7 @@ export class Merge {
     const effects = this.#join(reading, progress, piece, now);
     if (piece.next.length > 0) {
       progress.after = piece.next;
-      reading.previous = piece.number ?? 0;
+      reading.previous = piece.number;
       return { effects: [...effects, this.#want(reading, now)] };
     }
     progress.forgetting = this.#missedIn(progress);
@@ -268,8 +265,7 @@ export class Merge {
     reading.untilMs =
       now.monotonicMs + this.#config.gossip.wantTimeoutMs + Math.floor(origins / 1000) * WAIT_PER_1000_ORIGINS_MS;
     const after = this.#progress?.after ?? NO_CURSOR;
-    if (this.#protocols.readsBrief(to)) return { kind: "frame", to, frame: { kind: "piece-want", after, previous } };
-    return { kind: "frame", to, frame: { kind: "snapshot-want", after } };
+    return { kind: "frame", to, frame: { kind: "piece-want", after, previous } };
   }
 }
 

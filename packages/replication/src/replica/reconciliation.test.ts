@@ -143,9 +143,11 @@ test("an answer with changes in their original form has no dependencies", () => 
 test.each([
   ["repairing", { kind: "repairing", dependencies: new Map([[originOf(1), 1]]) }],
   [
-    "snapshot",
+    "piece",
     {
-      kind: "snapshot",
+      kind: "piece",
+      number: 1,
+      previous: 0,
       holdings: new Map(),
       dependencies: new Map([[originOf(1), 1]]),
       changes: [],

@@ -30,7 +30,7 @@ import type { TombstoneGc } from "./tombstone-gc.js";
 import type { AgentConfig } from "../config.js";
 import type { EarlyChanges } from "./early-changes.js";
 import type { Waiting } from "../joining.js";
-import type { PeerProtocols, StorePort } from "../ports.js";
+import type { StorePort } from "../ports.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
 import { missingDependencies } from "./held.js";
 import type { MergePlanner } from "./merge-planner.js";
@@ -47,7 +47,6 @@ export interface ReconciliationParts {
   readonly planner: MergePlanner;
   readonly joining: Waiting;
   readonly rng: Rng;
-  readonly protocols: PeerProtocols;
 }
 
 export class Reconciliation {

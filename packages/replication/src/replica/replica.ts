@@ -13,7 +13,7 @@ import type { AgentConfig } from "../config.js";
 import { Eviction, type MembersSeen } from "./eviction.js";
 import { EarlyChanges } from "./early-changes.js";
 import { JOINED, type Waiting } from "../joining.js";
-import type { PeerProtocols, StorePort } from "../ports.js";
+import type { StorePort } from "../ports.js";
 import type { AgentTimer, Ticketed } from "../protocol.js";
 import { LocalWrites } from "./local-writes.js";
 import { StaleDiskCheck } from "./stale-disk-check.js";
@@ -44,10 +44,7 @@ interface KnownPeers {
   /** The members that the configuration names. */
   readonly seeds?: readonly string[];
   readonly joining?: Waiting;
-  readonly protocols?: PeerProtocols;
 }
-
-const FIRST_PROTOCOL: PeerProtocols = { readsBrief: () => false };
 
 export class Replica {
   readonly #store: StorePort;
@@ -71,12 +68,7 @@ export class Replica {
     store: StorePort,
     config: AgentConfig,
     rng: Rng,
-    {
-      downAtLastStopMs = new Map<NodeId, number>(),
-      seeds = [],
-      joining = JOINED,
-      protocols = FIRST_PROTOCOL,
-    }: KnownPeers = {},
+    { downAtLastStopMs = new Map<NodeId, number>(), seeds = [], joining = JOINED }: KnownPeers = {},
   ) {
     this.#store = store;
     this.#announcements = new Announcements(store);
@@ -90,10 +82,10 @@ export class Replica {
     this.#eviction = new Eviction(store, config, downAtLastStopMs);
     this.#memberWrites = new MemberWrites(store, this.#writes, this.#diskCheck, this.#eviction);
     const early = new EarlyChanges(config);
-    this.#merge = new Merge(store, config, early, protocols);
+    this.#merge = new Merge(store, config, early);
     this.#planner = new MergePlanner(store, config, this.#merge);
     const parts = { store, config, inbox: this.#inbox, early, diskCheck: this.#diskCheck, planner: this.#planner };
-    this.#reconciliation = new Reconciliation({ ...parts, tombstoneGc: this.#tombstoneGc, joining, rng, protocols });
+    this.#reconciliation = new Reconciliation({ ...parts, tombstoneGc: this.#tombstoneGc, joining, rng });
     this.#remote = new RemoteChanges({
       ...parts,
       merge: this.#merge,
@@ -285,10 +277,8 @@ export class Replica {
           this.#announcements.onFrame(from, frame);
           return [];
         });
-      case "snapshot-want":
       case "piece-want":
         return orStoreEvents(() => this.#wantAnswerer.piece(from, frame, now));
-      case "snapshot":
       case "piece":
         return orStoreEvents(() => this.#remote.onSnapshot(from, frame, this.#announcements.take(from), now));
       case "differs":

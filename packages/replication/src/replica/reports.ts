@@ -1,8 +1,8 @@
-/** Tells peers which versions this member holds, as briefly as each of them can read. */
+/** Tells peers which versions this member holds, as briefly as possible. */
 import { holdingsWithin, type NodeId, type Now } from "@patina/base";
 import { type Frame, NOT_COMPARABLE, RecentOrigins, type Report } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import type { PeerProtocols, StorePort } from "../ports.js";
+import type { StorePort } from "../ports.js";
 import type { ReplicaEffect } from "./replica-effect.js";
 import type { Durable, TombstoneGc } from "./tombstone-gc.js";
 
@@ -10,7 +10,6 @@ export interface ReportsParts {
   readonly store: StorePort;
   readonly config: AgentConfig;
   readonly tombstoneGc: TombstoneGc;
-  readonly protocols: PeerProtocols;
 }
 
 export class Reports {
@@ -19,8 +18,8 @@ export class Reports {
   /** The mark of the versions last reported to each peer as being on disk. */
   readonly #reportedMarks = new Map<NodeId, number>();
 
-  constructor({ store, config, tombstoneGc, protocols }: ReportsParts) {
-    this.#parts = { store, config, tombstoneGc, protocols };
+  constructor({ store, config, tombstoneGc }: ReportsParts) {
+    this.#parts = { store, config, tombstoneGc };
     this.#recentOrigins = new RecentOrigins(store.held, config.gossip);
   }
 
@@ -67,7 +66,7 @@ export class Reports {
   }
 
   #report(to: NodeId, flags: Report, earlier?: Durable): ReplicaEffect {
-    const recent = this.#parts.protocols.readsBrief(to) ? this.#recentOrigins.describe(earlier) : undefined;
+    const recent = this.#recentOrigins.describe(earlier);
     return recent === undefined
       ? this.#whole(to, flags, earlier)
       : frameTo(to, { kind: "recent", ...recent, ...flags });

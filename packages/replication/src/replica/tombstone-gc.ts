@@ -3,7 +3,6 @@
  * that missed a forgotten deletion makes up for it by a merge (`merge.ts`).
  */
 import {
-  coversHeads,
   headsOf,
   type Heads,
   type Hlc,
@@ -46,7 +45,7 @@ export class TombstoneGc {
   #isDue = false;
   /** Number of rounds since the start that found stable versions. */
   rounds = 0;
-  /** A newcomer forgets nothing: every member would have to merge its rows, and those of earlier releases would start empty. */
+  /** A newcomer forgets nothing: every member would have to merge its rows. */
   readonly #joining: Waiting;
 
   constructor(store: StorePort, config: AgentConfig, joining = JOINED) {
@@ -133,11 +132,5 @@ export class TombstoneGc {
       before(tombstoneTtlMinMs),
       headsOf(this.#durable.holdings),
     );
-  }
-
-  /** The peer's database, if it has reported all these versions. The first release relies on that to detect an old disk. */
-  copyHolding(peer: NodeId, versions: Heads): OriginId | undefined {
-    const { heads, copies } = this.#stable;
-    return coversHeads(heads, versions) ? copies.find((each) => each.startsWith(peer)) : undefined;
   }
 }

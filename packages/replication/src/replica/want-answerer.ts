@@ -15,7 +15,7 @@ interface SentPiece {
   readonly forgotten: Heads;
 }
 
-type PieceWant = Extract<Frame, { kind: "snapshot-want" | "piece-want" }>;
+type PieceWant = Extract<Frame, { kind: "piece-want" }>;
 
 export class WantAnswerer {
   readonly #store: StorePort;
@@ -66,8 +66,6 @@ export class WantAnswerer {
     else if (isUnchecked) this.#readers.add(to);
     this.#tombstoneGc.noteRead(to, next.length === 0, now);
     const piece = { ...this.#stateSince(previous), changes, after, next };
-    if (want.kind === "snapshot-want")
-      return [...announced, { kind: "frame", to, frame: { kind: "snapshot", ...piece } }];
     const number = ++this.#pieceCount;
     if (next.length > 0) this.#sent.set(to, { number, mark: store.held.mark, forgotten: store.deletions.forgotten() });
     const frame = { kind: "piece", number, previous: previous?.number ?? 0, ...piece } as const;
@@ -87,7 +85,7 @@ export class WantAnswerer {
   /** The last piece, if the peer has merged it and its announcements still hold. */
   #continued(peer: NodeId, want: PieceWant): SentPiece | undefined {
     const sent = this.#sent.get(peer);
-    if (want.kind !== "piece-want" || sent?.number !== want.previous) return undefined;
+    if (sent?.number !== want.previous) return undefined;
     return sent.forgotten === this.#store.deletions.forgotten() ? sent : undefined;
   }
 
@@ -108,7 +106,7 @@ export class WantAnswerer {
     if (heads.size === 0) return [];
     const frames: Frame[] = [
       { kind: "horizon", stamp: deletions.horizon, applied: new Map() },
-      { kind: "forgotten", heads, copy: this.#tombstoneGc.copyHolding(to, heads) },
+      { kind: "forgotten", heads, copy: undefined },
     ];
     if (wants === undefined) frames.push({ kind: "settled", heads: deletions.settled() });
     return frames.map((frame) => ({ kind: "frame", to, frame }));

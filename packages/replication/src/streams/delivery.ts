@@ -20,7 +20,6 @@ const REPAIRS = new Set<Frame["kind"]>([
   "changes",
   "empty",
   "repaired",
-  "snapshot",
   "piece",
 ]);
 

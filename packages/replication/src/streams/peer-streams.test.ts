@@ -176,13 +176,13 @@ describe("an accepted stream", () => {
   test.each<[string, string, Hello]>([
     [
       "other-release",
-      "it speaks protocols 98 to 99, and this member protocols 1 to 3",
+      "it speaks protocols 98 to 99, and this member protocol 3",
       hello(PEER, { protocol: { oldest: 98, newest: 99 } }),
     ],
     [
       "other-release",
-      "it speaks protocol 0, and this member protocols 1 to 3",
-      hello(PEER, { protocol: { oldest: 0, newest: 0 } }),
+      "it speaks protocols 1 to 2, and this member protocol 3",
+      hello(PEER, { protocol: { oldest: 1, newest: 2 } }),
     ],
     [
       "foreign-cluster",

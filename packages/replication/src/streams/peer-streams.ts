@@ -6,16 +6,7 @@
  *      └───────── too long ────────┴──► closed
  */
 import { type ClusterId, must, type NodeId, sameCluster } from "@patina/base";
-import {
-  BRIEF_FROM,
-  describeProtocol,
-  encodeFrame,
-  type Frame,
-  haveCommonVersion,
-  MARKS_FROM,
-  PROTOCOL,
-  type Start,
-} from "@patina/gossip";
+import { describeProtocol, encodeFrame, type Frame, haveCommonVersion, PROTOCOL, type Start } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import { type Lane, Lanes } from "./lanes.js";
 import type { Effect, StreamFault, StreamId } from "../protocol.js";
@@ -32,8 +23,6 @@ interface Stream {
   isNamesake: boolean;
   /** Its frames are no longer read. */
   isRefused: boolean;
-  /** The newest protocol that the other end has greeted with. */
-  protocol?: number;
   /** Of a dial: where it went, and the rounds that it has been unanswered. */
   address?: string;
   rounds?: number;
@@ -172,7 +161,6 @@ export class PeerStreams {
     stream.node = hello.node;
     stream.isReady = true;
     this.#reachable = undefined;
-    stream.protocol = hello.protocol.newest;
     this.#refusing.delete(stream.address ?? this.#wanted.get(hello.node) ?? "");
     if (stream.direction === "out") this.#failures.delete(hello.node);
     return { effects: stream.direction === "in" ? this.#greet(stream) : this.#dial([]), node: hello.node };
@@ -252,14 +240,6 @@ export class PeerStreams {
   /** Whether the member's queue is so long that more frames would only arrive later. */
   isLagging(node: NodeId): boolean {
     return this.#streamTo(node)?.lanes.isLagging === true;
-  }
-
-  readsBrief(node: NodeId): boolean {
-    return (this.#streamTo(node)?.protocol ?? 0) >= BRIEF_FROM;
-  }
-
-  answersMarks(node: NodeId): boolean {
-    return (this.#streamTo(node)?.protocol ?? 0) >= MARKS_FROM;
   }
 
   /** Whether the host at this address has answered the last dial by saying that no agent listens. */

@@ -95,7 +95,7 @@ test("evicts neither of two halves that exchange datagrams but no streams", () =
   expect(evicted()).toEqual(NONE);
 });
 
-test("evicts no member while one peer does not report its streams, as in older releases", () => {
+test("evicts no member while one peer does not report its streams", () => {
   const { net, evicted } = start(3);
   net.loses = (from, frame) => from === addressOf(2) && frame.kind === "reach";
   net.run(3 * EVICT_AFTER_MS);

@@ -36,10 +36,7 @@ export class Reachability {
     );
   }
 
-  /**
-   * Whether every reachable peer has reported that it has no stream to this node. Members of older releases do not
-   * report.
-   */
+  /** Whether every reachable peer has reported that it has no stream to this node. */
   isUnreachedByAll(node: NodeId): boolean {
     return this.#streams.reachable().every((peer) => this.#answers.get(peer)?.unreached.includes(node) === true);
   }

@@ -150,7 +150,7 @@ describe("a refusal changes nothing else", () => {
     [
       "another protocol",
       { ...hello, protocol: { oldest: 98, newest: 99 } },
-      "it speaks protocols 98 to 99, and this member protocols 1 to 3",
+      "it speaks protocols 98 to 99, and this member protocol 3",
     ],
     ["a frame before any greeting", changes, "a changes frame before any greeting"],
     ["garbage", new Uint8Array([120, 1, 2]), "malformed: unknown frame type"],

@@ -9,9 +9,9 @@ import { LINK_PATH } from "./link-socket.js";
 import { type PolledAgent, PollingChannel } from "./polling-channel.js";
 import { polledRegion, polledRouter } from "./released-routes.js";
 
-/** An agent of an earlier release has no such route, and a full one takes no further socket. */
-const POLLED_STATUSES: ReadonlySet<number> = new Set([404, 429]);
-/** An agent of 0.2.0 sends one app in all its regions as one message. */
+/** An agent that has reached its limit of sockets answers 429, and its readers then poll it. */
+const FULL_STATUS = 429;
+/** A larger message closes the link. */
 const MESSAGE_BYTES_MAX = 256 << 20;
 
 export const connectToRegions: Connect<RegionPart> = (api, events) => new SocketChannel(api, events, polledRegion);
@@ -58,14 +58,14 @@ class SocketChannel<Part> implements Channel {
     let connection: Socket | undefined;
     socket.on("upgrade", (response) => (connection = response.socket));
     socket.on("open", () => {
-      // An agent of 0.2.0 sends a large app as one message, which may take many seconds.
+      // On a slow link, one message may take many seconds, so every byte counts as a sign of life.
       connection?.on("data", () => (this.#isClosed ? undefined : this.#events.onBytes()));
       const frames = new Frames((text) => socket.send(text));
       this.#use((request) => frames.add(JSON.stringify(request)));
     });
     socket.on("unexpected-response", (_request, response) => {
       const { statusCode = 0 } = response;
-      if (!POLLED_STATUSES.has(statusCode))
+      if (statusCode !== FULL_STATUS)
         return void detailOf(response).then((why) => this.#fail(`it answered ${statusCode}${why}`));
       drop();
       const polling = poll();

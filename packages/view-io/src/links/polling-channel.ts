@@ -7,7 +7,7 @@ import { monotonicMs } from "@patina/system";
 import type { AgentStatus, AppReply, Channel, ChannelEvents, LinkReply, LinkRequest, Question } from "@patina/view";
 import pLimit from "p-limit";
 
-/** The routes of an earlier release. Each throws `agent-unreachable`, or the agent's error. */
+/** The HTTP routes that stand in for a link. Each throws `agent-unreachable`, or the agent's error. */
 export interface PolledAgent<Part> {
   status(): Promise<Omit<AgentStatus, "lag_ms">>;
   read(app: string, asked: PolledQuestion): Promise<{ readonly part: Part; readonly waited?: boolean | undefined }>;
@@ -142,9 +142,7 @@ export class PollingChannel<Part> implements Channel {
     };
     this.#guard(
       follow().catch((thrown: unknown) => {
-        if (this.#all !== all) return;
-        if (asAppError(thrown).code !== "bad-request") throw thrown;
-        this.#all = undefined; // The first release cannot list all machines. Its followed apps still work.
+        if (this.#all === all) throw thrown;
       }),
     );
   }

@@ -1,4 +1,4 @@
-/** What a link needs, from the HTTP routes that every release has. */
+/** What a link needs, from the HTTP routes of an agent that accepts no more sockets. */
 import { errorOf, PatinaClient } from "@patina/api";
 import { API, urlOf } from "@patina/contract";
 import { defaultViewConfig, type FleetPart, type LinkReply, type RegionPart } from "@patina/view";

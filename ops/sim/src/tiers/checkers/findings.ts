@@ -7,7 +7,6 @@ export const TIER_PATHS = [
   "an audit found a row missing",
   "an audit found a ghost",
   "an audit read only some parts",
-  "an audit read all rows of an earlier release",
   "a border kept no summary",
   "the brake held withdrawals",
   "an operator confirmed withdrawals",

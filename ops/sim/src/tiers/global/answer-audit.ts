@@ -7,16 +7,14 @@ import type { IndexTable } from "./index-table.js";
 export interface Audited {
   readonly rib: Rib;
   readonly table: IndexTable;
-  /** False for an earlier release, which only lists all rows. */
-  readonly hasSums: boolean;
 }
 
-export function answerAudit({ rib, table, hasSums }: Audited, region: string, asked: AuditRequest): BorderInput {
+export function answerAudit({ rib, table }: Audited, region: string, asked: AuditRequest): BorderInput {
   if (asked.kind === "read-sums") {
     const sums = { rows: rib.fib.appsIn(region), sums: rib.sumsOf(region, asked.count) };
-    return { kind: "sums", sums: hasSums ? sums : undefined };
+    return { kind: "sums", sums };
   }
-  const isWanted = hasSums && asked.parts !== undefined ? amongParts(asked.parts) : () => true;
+  const isWanted = amongParts(asked.parts);
   const rows = [...table.states()].flatMap(({ table: name, key: [app = "", of], values, stamp }) => {
     if (name !== "placements" || of !== region || !isWanted(partOf(app))) return [];
     return { app, class: values?.class as IndexedRow["class"], generation: stamp.epoch, highWater: stamp.hlc };

@@ -116,16 +116,14 @@ export class GlobalSites {
       : undefined;
   }
 
-  /** The second core is of a release without sums. */
   audit(to: number, region: string, asked: AuditRequest): BorderInput | undefined {
     const { rib, table } = this.agent(to);
     if (rib === undefined) return undefined;
     if (asked.kind === "read-index") {
-      const isPart = asked.parts !== undefined && asked.parts.wanted.length < asked.parts.count;
+      const isPart = asked.parts.wanted.length < asked.parts.count;
       if (isPart) this.#world.findings.tookPath("an audit read only some parts");
-      if (asked.parts === undefined) this.#world.findings.tookPath("an audit read all rows of an earlier release");
     }
-    return answerAudit({ rib, table, hasSums: to !== 1 }, region, asked);
+    return answerAudit({ rib, table }, region, asked);
   }
 
   /** Undefined if the agent is down. */

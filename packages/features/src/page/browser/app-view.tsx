@@ -92,9 +92,7 @@ function AppHeadline(props: {
   };
   const out = machines.filter(({ tone }) => tone === "bad");
   const reasons = [...new Set(out.flatMap(({ why }) => why ?? []))];
-  // A region of 0.3.0 does not list its hurt apps, and the placement has its machines.
-  const isDown =
-    judged?.health === "down" || (out.length > 0 && !machines.some(({ tone }) => tone === "good" || tone === "warn"));
+  const isDown = judged?.health === "down";
   const isHurt = isDown || hurt.length > 0;
   const where = isDown ? "" : ` in ${listed(hurt.map(({ region }) => region))}, and runs in ${listed(serving)}`;
   const usual = missing.length + out.length > 0 ? "warn" : serving.length > 0 ? "good" : "idle";

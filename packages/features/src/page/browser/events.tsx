@@ -6,7 +6,6 @@ import { Badge, Panel, Table } from "./parts.js";
 
 export const OUTCOME_TONES = { done: "good", failed: "bad", interrupted: "warn", unfinished: "warn" } as const;
 
-/** Agents of earlier releases report no events. */
 export function Events(props: { title: string; events: ClusterReport["events"]; command: string }): JSX.Element | null {
   const { title, events, command } = props;
   if (events === undefined) return null;

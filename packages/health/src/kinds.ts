@@ -87,6 +87,7 @@ const OTHERS = {
   "degraded-apps":       ["warning", "is served only by other regions", HURT, "guide/operate/troubleshooting.md#an-app-has-no-endpoints"],
   "hurt-apps":           ["warning", "has no passing machine", "Run `patina apps explain APP`", "guide/operate/troubleshooting.md#an-app-has-no-endpoints"],
   "uncounted-apps":      ["note",    "has not counted all its apps", "Ask again in a minute", "guide/operate/monitoring.md#the-health-of-apps"],
+  "damaged-history":     ["warning", "has lost its history", "Ask another agent about earlier changes, and check this host's disk", "guide/use/history.md#crashes-and-damage"],
   "waiting-agents":      ["problem", "has agents that wait for the store", DOCTOR, "runbooks/damaged-checkpoint.md"],
   "lost-routers":        ["problem", "does not answer", "Start the routers", "runbooks/lost-global-tier.md"],
   "pending-restore":     ["problem", "has a pending restore", "Wait a minute, and run `patina status` again", "guide/operate/events.md#destructive-commands"],

@@ -1,7 +1,8 @@
 /** Real agents record what ran where, also over a crash and a damaged file. */
-import { cpSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { History, PastMachines } from "@patina/endpoints";
+import { Database } from "@patina/sqlite";
 import { type Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
@@ -70,6 +71,28 @@ test("a damaged file is replaced, and the agent says since when it knows", async
   expect(await fleet.client("iad-2").request("/v1/apps/renamed/history/machines")).toMatchObject({
     machines: [{ id: "m" }],
   });
+});
+
+test("damage that only a question meets is reported, and the file is replaced", async () => {
+  const host = fleet.host("iad-1");
+  await host.stop();
+  // A start only reads the latest run, and pruning only the table of changes.
+  const path = join(host.nodeDir, "history.db");
+  const db = new Database(path);
+  const page = db.prepare("SELECT rootpage FROM sqlite_schema WHERE name = 'changes_by_app'").pluck().get() as number;
+  const pageBytes = db.pragma("page_size", { simple: true }) as number;
+  db.close();
+  writeFileSync(path, readFileSync(path).fill(0xff, (page - 1) * pageBytes, page * pageBytes));
+  const stoppedAt = Date.now();
+  await host.start();
+  expect(host.log()).not.toContain("history.db is damaged");
+  const statuses = new Set<number>();
+  await until("it answers again", async () =>
+    statuses.add((await host.fetch("/v1/apps/shop/history")).status).has(200),
+  );
+  expect([...statuses]).toEqual([503, 200]);
+  expect(Date.parse((await historyAt("iad-1")).regions[0]?.complete_since ?? "")).toBeGreaterThan(stoppedAt);
+  await expect.poll(async () => JSON.stringify(await host.readiness()), SOON).toContain("damaged-history");
 });
 
 /** The number of rows that the agent reads for its history at this start. */

@@ -6,7 +6,7 @@ import type { GlobalContext, RegionalContext } from "../context.js";
 import { notConfigured } from "../on-demand.js";
 import { changesIn, machinesAt } from "./answers.js";
 import { fleetHistory } from "./fleet-history.js";
-import type { HistoryJournal } from "./journal.js";
+import type { AskJournal } from "./recorder.js";
 import { addHistoryRoutes, addTimelineRoute, type HistoryPort } from "./routes.js";
 import { fleetTimeline, regionTimeline } from "./timeline.js";
 
@@ -35,18 +35,18 @@ export const regionalHistory: Feature<RegionalContext, typeof sections> = {
     const { enabled, days, changes_max: changesMax } = config.history;
     const options = { keepMs: days * DAY_MS, changesMax, addressColumn: endpointRules.addressColumn };
     const recorder = enabled ? new (await import("./recorder.js")).Recorder(daemon, options) : undefined;
-    daemon.onStop(() => recorder?.close());
-    const journal = (): HistoryJournal => {
+    daemon.onStop(async () => recorder?.close());
+    const ask: AskJournal = async (question) => {
       if (recorder === undefined) throw notConfigured("history", "history.enabled");
-      return recorder.journal;
+      return recorder.ask(question);
     };
     const { name: region } = daemon.store.cluster;
     const history: HistoryPort = {
-      changes: async (app, range) => changesIn(journal(), region, app, range),
-      machinesAt: async (app, atMs) => machinesAt(journal(), region, app, atMs),
+      changes: async (app, range) => ask((journal) => changesIn(journal, region, app, range)),
+      machinesAt: async (app, atMs) => ask(async (journal) => machinesAt(journal, region, app, atMs)),
     };
     addHistoryRoutes(routes, history, wallMs);
-    addTimelineRoute(routes, async (range) => regionTimeline(daemon, journal, range), wallMs);
+    addTimelineRoute(routes, async (range) => regionTimeline(daemon, ask, range), wallMs);
   },
 };
 

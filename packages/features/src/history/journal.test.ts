@@ -38,7 +38,7 @@ test("each moment is right, or reported as missing", async () => {
   );
 });
 
-test("a saved level outlasts the agent, but not the host, since the file is never synced", () => {
+test("a saved level outlasts the agent, but not the host, since an earlier release may have left the file unsynced", () => {
   const dir = mkdtempSync(join(tmpdir(), "history-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const levelIn = (boot: string): string | undefined => {

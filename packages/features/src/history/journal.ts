@@ -2,7 +2,8 @@
  * The file `history.db`: the last seen state of every machine, and each change of it. The file belongs to one agent and is not replicated,
  * since every agent sees every change anyway.
  *
- * Writes gather in one transaction until `save`, so that a page which many changes touch is written once.
+ * Writes gather in one transaction until `save`, so that a page which many changes touch is written once. No commit waits for the disk:
+ * another thread writes the log back and starts it over, with the syncs that keep a power cut from damaging the file.
  */
 import type { MachineState } from "@patina/endpoints";
 import { Database, type PreparedStatement } from "@patina/sqlite";
@@ -25,6 +26,8 @@ const CACHE_KIB = 16 << 10;
 /** Changes deleted in one step. */
 const PRUNED_MAX = 2000;
 const RUNS_MAX = 100;
+/** From this length on, the log should start over. */
+const LOG_PAGES_MAX = 1000;
 
 export interface RowName {
   readonly table: string;
@@ -58,19 +61,20 @@ export class HistoryJournal {
   /** The fingerprint of the rows that the journal had when it was opened. No rows have this one if it may have lacked some. */
   readonly level: string | undefined;
 
-  /** A level counts only until the host starts again: a power failure may have kept its page, and lost those of the rows. */
+  /** A level counts only until the host starts again. Earlier releases never sync the file, so a power cut may keep the level and lose rows. */
   constructor(path: string, nowMs: number, boot = bootId() ?? "") {
     this.#boot = boot;
     this.#db = new Database(path);
     try {
-      // No write waits for the disk. A power failure may damage the file, and then a new one begins.
+      // The first commit to a new log would sync its header, which protects nothing yet.
       this.#db.exec(
-        `PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF; PRAGMA cache_size = -${CACHE_KIB}; ${SCHEMA}`,
+        `PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -${CACHE_KIB}; ${SCHEMA}`,
       );
       this.#sql("INSERT INTO complete SELECT ? WHERE NOT EXISTS (SELECT 1 FROM complete)").run(nowMs);
       const saved = this.#sql(LEVEL).pluck().get() as string | undefined;
       this.level = saved?.startsWith(boot) === true ? saved.slice(boot.length) : undefined;
-      this.#sql("INSERT INTO runs VALUES (?, ?)").run(nowMs, nowMs);
+      this.beginRun(nowMs);
+      this.#db.exec("PRAGMA synchronous = NORMAL");
     } catch (thrown) {
       this.#db.close();
       throw thrown;
@@ -80,6 +84,18 @@ export class HistoryJournal {
   /** Drops what is not saved. */
   close(): void {
     this.#db.close();
+  }
+
+  /** Drops what is not saved, and makes the time since the last save a gap. */
+  beginRun(nowMs: number): void {
+    if (this.#db.inTransaction) this.#sql("ROLLBACK").run();
+    this.#sql("INSERT INTO runs VALUES (?, ?)").run(nowMs, nowMs);
+  }
+
+  /** Ask only while nothing is unsaved. */
+  get hasLongLog(): boolean {
+    const [state] = this.#db.pragma("wal_checkpoint(NOOP)") as { log: number }[];
+    return state !== undefined && state.log >= LOG_PAGES_MAX;
   }
 
   get completeSinceMs(): number {
@@ -204,8 +220,18 @@ export class HistoryJournal {
   }
 }
 
+/** True for an error that only a damaged file causes. */
+export function isDamage(thrown: unknown): boolean {
+  return thrown instanceof Database.SqliteError && /^SQLITE_(CORRUPT|NOTADB)/.test(thrown.code);
+}
+
 function stateIn(text: string | null): MachineState | null {
   if (text === null) return null;
-  const [state, worker, address] = JSON.parse(text) as [string, string, string];
-  return { state, worker, address };
+  try {
+    const [state, worker, address] = JSON.parse(text) as [string, string, string];
+    return { state, worker, address };
+  } catch {
+    // SQLite checks the structure of its pages, but not the values in them.
+    throw new Database.SqliteError("a stored state is not valid JSON", "SQLITE_CORRUPT");
+  }
 }

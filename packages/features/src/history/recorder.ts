@@ -4,11 +4,12 @@
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { AppError, type ChangedRow, messageOf, type SqlValue, witnessedMsOf } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { decodeKey, SCHEMAS_TABLE_NAME } from "@patina/store";
 import { giveWay, monotonicMs, systemNow } from "@patina/system";
-import { HistoryJournal, type RowName } from "./journal.js";
+import { HistoryJournal, isDamage, type RowName } from "./journal.js";
 import { MachineRows } from "./machine-rows.js";
 
 export interface RecorderOptions {
@@ -16,6 +17,9 @@ export interface RecorderOptions {
   readonly changesMax: number;
   readonly addressColumn: string;
 }
+
+/** Runs a question against the journal. Throws `not-ready` while the journal may lack changes. */
+export type AskJournal = <T>(question: (journal: HistoryJournal) => T | Promise<T>) => Promise<T>;
 
 type Row = Pick<ChangedRow, "table" | "key">;
 
@@ -30,6 +34,10 @@ const ROWS_PER_STEP = 50;
 const ROWS_AT_ONCE = 500;
 /** With more waiting rows, the recorder notes a gap and compares all rows instead. */
 const QUEUED_MAX = 100_000;
+/** How long a question waits for the log to start over, if changes are waiting too. */
+const LOG_WAIT_MS = 2000;
+/** How long `patina status` reports a replaced file. */
+const DAMAGE_SHOWN_MS = 3_600_000;
 
 export class Recorder {
   readonly #daemon: Daemon;
@@ -47,6 +55,11 @@ export class Recorder {
   #timer: NodeJS.Timeout | undefined;
   #plans = 0;
   #isIdle = false;
+  #hasOverflowed = false;
+  #isClosing = false;
+  /** Set while another thread starts the log over. A write would then block inside SQLite. */
+  #restartingLog: Promise<void> | undefined;
+  #damage: { readonly text: string; readonly atMs: number } | undefined;
 
   constructor(daemon: Daemon, options: RecorderOptions) {
     this.#daemon = daemon;
@@ -56,35 +69,51 @@ export class Recorder {
     daemon.onEvent((event) => {
       if (event.kind === "changed") this.#onChanged(event.rows);
     });
+    daemon.watchFinding("damaged-history", () =>
+      this.#damage !== undefined && monotonicMs() - this.#damage.atMs < DAMAGE_SHOWN_MS ? this.#damage.text : undefined,
+    );
     this.#step();
   }
 
-  /** Throws `not-ready` while the journal may lack changes. It is saved first, so that no crash takes an answer back. */
-  get journal(): HistoryJournal {
-    if (this.#journal?.hasUnsaved === true && this.#scan === undefined) this.#step("and save");
-    if (this.#journal !== undefined && this.#scan === undefined && this.#daemon.hasSynced) return this.#journal;
-    throw new AppError("not-ready", `this agent's history ${this.#failure ?? "is catching up"}`, {
-      hint: "Try again, or ask another agent.",
-    });
-  }
+  /** The journal is saved first, so that a killed agent takes no answer back. A question that meets damage has the file replaced. */
+  readonly ask: AskJournal = async (question) => {
+    const waiting = this.#queue.length > 0 ? this.#restartingLog : undefined;
+    if (waiting !== undefined) await Promise.race([waiting, delay(LOG_WAIT_MS, undefined, { ref: false })]);
+    if (waiting !== undefined && this.#restartingLog === waiting) throw notReady("is waiting for the disk");
+    const hasNews = waiting !== undefined || this.#journal?.hasUnsaved === true;
+    if (hasNews && this.#scan === undefined && !this.#isClosing) this.#step("and save");
+    const journal = this.#journal;
+    if (journal === undefined || this.#scan !== undefined || this.#hasOverflowed || !this.#daemon.hasSynced)
+      throw notReady(this.#failure);
+    try {
+      return await question(journal);
+    } catch (thrown) {
+      if (journal === this.#journal && isDamage(thrown)) this.#fail(thrown);
+      // A long question may also find its journal closed by another one's failure.
+      throw journal === this.#journal ? thrown : notReady(this.#failure);
+    }
+  };
 
-  close(): void {
+  async close(): Promise<void> {
+    this.#isClosing = true;
+    await this.#restartingLog;
     if (this.#journal !== undefined) this.#step("and save");
     this.#dropPlan();
     this.#closeJournal();
   }
 
   #onChanged(rows: readonly ChangedRow[]): void {
-    if (this.#journal === undefined) return;
+    if (this.#journal === undefined || this.#hasOverflowed) return;
     for (const row of rows) {
       if (row.table === SCHEMAS_TABLE_NAME) this.#scan = this.#compareAll(this.#journal);
       else if (row.app !== undefined || row.appBefore !== undefined) this.#queue.push(row);
     }
-    if (this.#queue.length > QUEUED_MAX) this.#closeJournal();
+    if (this.#queue.length > QUEUED_MAX) [this.#queue, this.#hasOverflowed] = [[], true];
     if (this.#isIdle) this.#later(GATHER_MS);
   }
 
   #step(mustSave?: "and save"): void {
+    if (this.#restartingLog !== undefined) return this.#later(GATHER_MS);
     try {
       const [beganMs, journal] = [monotonicMs(), this.#openJournal()];
       this.#record(journal, this.#queue.splice(0, mustSave === undefined ? ROWS_PER_STEP : ROWS_AT_ONCE));
@@ -104,6 +133,14 @@ export class Recorder {
     return this.#scan !== undefined || this.#queue.length > 0;
   }
 
+  /** After a failure, the next save tries again. */
+  #restartLog(): void {
+    this.#restartingLog = this.#daemon
+      .restartLogOf(this.#path)
+      .catch((err: unknown) => this.#daemon.log.warn({ err }, "cannot write the log of history.db back yet"))
+      .finally(() => (this.#restartingLog = undefined));
+  }
+
   /** Also follows the schema, which the store may adopt later than it arrives. */
   #openJournal(): HistoryJournal {
     const { shape } = this.#rows;
@@ -113,7 +150,11 @@ export class Recorder {
       [this.#savedMs, this.#rowsRead] = [-Infinity, 0];
       if (this.#journal.level === this.#rows.fingerprint()) this.#endScan();
       else this.#scan = this.#compareAll(this.#journal);
-    } else if (shape !== this.#rows.shape) this.#scan = this.#compareAll(this.#journal);
+    } else if (this.#hasOverflowed || shape !== this.#rows.shape) {
+      if (this.#hasOverflowed) this.#journal.beginRun(nowMs());
+      this.#scan = this.#compareAll(this.#journal);
+    }
+    this.#hasOverflowed = false;
     return this.#journal;
   }
 
@@ -131,15 +172,21 @@ export class Recorder {
     this.#isPruning = journal.prune(nowMs(), this.#options.keepMs, this.#options.changesMax);
     journal.save(nowMs(), this.#isBehind ? undefined : this.#rows.fingerprint());
     this.#savedMs = monotonicMs();
+    if (journal.hasLongLog && !this.#isClosing) this.#restartLog();
   }
 
   #fail(thrown: unknown): void {
     const isFirst = this.#failure === undefined;
-    this.#failure = `cannot be written: ${messageOf(thrown)}`;
-    this.#daemon.log.warn({ err: thrown }, "cannot write history.db; a damaged file is replaced by an empty one");
+    const [isDamaged, reason] = [isDamage(thrown), messageOf(thrown)];
+    this.#failure = isDamaged ? `was damaged, and begins anew: ${reason}` : `cannot be written: ${reason}`;
+    if (isDamaged) {
+      const text = `history.db was damaged (${reason}), so this agent's history begins anew at ${new Date(nowMs()).toISOString()}`;
+      this.#damage = { text, atMs: monotonicMs() };
+      this.#daemon.log.warn({ err: thrown }, "history.db is damaged, and is replaced by an empty file");
+    } else this.#daemon.log.warn({ err: thrown }, "cannot write history.db");
     try {
       this.#closeJournal();
-      const isDamaged = /^SQLITE_(CORRUPT|NOTADB)/.test((thrown as { code?: string }).code ?? "");
+      // If a power cut brings the file back, its damage is found again.
       if (isDamaged) for (const end of ["", "-wal", "-shm"]) rmSync(this.#path + end, { force: true });
     } catch {
       // The next attempt meets the same fault, and logs it.
@@ -196,6 +243,10 @@ export class Recorder {
       );
     }
   }
+}
+
+function notReady(why = "is catching up"): AppError {
+  return new AppError("not-ready", `this agent's history ${why}`, { hint: "Try again, or ask another agent." });
 }
 
 function nowMs(): number {

@@ -16,7 +16,7 @@ function journalOf(writes: readonly (readonly [minute: number, app: string, id: 
       return { table: "machines", key: Buffer.from(id), id, atMs: minute * MINUTE, row };
     }),
   );
-  return () => journal;
+  return journal;
 }
 
 test("each deploy is one entry, and earlier changes are left out", async () => {

@@ -9,6 +9,7 @@ import { type OutageKind, readOutages } from "@patina/store";
 import { Slices } from "@patina/system";
 import type { GlobalContext } from "../context.js";
 import type { HistoryJournal } from "./journal.js";
+import type { AskJournal } from "./recorder.js";
 import type { TimelineRange } from "./routes.js";
 import { AppBursts, outageEntries } from "./timeline-entries.js";
 
@@ -17,14 +18,10 @@ const CHANGES_READ = { max: 100_000, perStep: 2000 };
 /** For all tries at a region together, so that a frozen one does not keep the others' entries from the caller. */
 const REGION_TIMEOUT_MS = 4000;
 
-export async function regionTimeline(
-  daemon: Daemon,
-  journal: () => HistoryJournal,
-  range: TimelineRange,
-): Promise<Timeline> {
+export async function regionTimeline(daemon: Daemon, ask: AskJournal, range: TimelineRange): Promise<Timeline> {
   const { name: cluster } = daemon.store.cluster;
   // Operations and outages matter most while the journal fails.
-  const apps = await changedApps(cluster, journal, range).catch((thrown: unknown) => ({
+  const apps = await ask(async (journal) => changedApps(cluster, journal, range)).catch((thrown: unknown) => ({
     gaps: [{ cluster, reason: messageOf(thrown) }],
   }));
   return mergeTimelines([recorded(daemon, "worker", range), apps], range.limit);
@@ -66,28 +63,28 @@ function recorded({ store, events }: Daemon, kind: OutageKind, { sinceMs, limit 
 
 export async function changedApps(
   cluster: string,
-  journal: () => HistoryJournal,
+  journal: HistoryJournal,
   { sinceMs, nowMs, limit }: TimelineRange,
   { max, perStep } = CHANGES_READ,
 ): Promise<Partial<Timeline>> {
   const slices = new Slices();
-  const [bursts, opened] = [new AppBursts(), journal()];
-  const { first, last } = opened.sequence;
+  const bursts = new AppBursts();
+  const { first, last } = journal.sequence;
   const floor = Math.max(first, last - max + 1);
   let oldestMs: number | undefined;
   // A change arrives with the time of its write, so old ones may lie between new ones, and no step can be left out.
   for (let end = last; end >= floor; end -= perStep) {
-    const changes = opened.changesOfAll(sinceMs, Math.max(floor, end - perStep + 1), end);
+    const changes = journal.changesOfAll(sinceMs, Math.max(floor, end - perStep + 1), end);
     for (const change of changes) bursts.add(change);
     oldestMs = changes.at(-1)?.at;
     await slices.next();
   }
   const unreadMs = floor > first ? oldestMs : undefined;
   const ago = (ms: number): string => `${duration(nowMs - ms)} ago`;
-  const gap = opened.gaps().findLast(({ to }) => to >= sinceMs);
+  const gap = journal.gaps().findLast(({ to }) => to >= sinceMs);
   const reasons = [
     unreadMs !== undefined && `only its latest ${max} changes were read, back to ${ago(unreadMs)}`,
-    opened.completeSinceMs > sinceMs && `its history began ${ago(opened.completeSinceMs)}`,
+    journal.completeSinceMs > sinceMs && `its history began ${ago(journal.completeSinceMs)}`,
     gap !== undefined && `its history has a gap of ${duration(gap.to - gap.from)}, until ${ago(gap.to)}`,
   ];
   return {

@@ -52,7 +52,7 @@ export class GlobalTier {
   async #start(daemon: Daemon, config: GlobalConfig): Promise<void> {
     const { log } = daemon;
     const files = new RibFiles(config.node_dir, log);
-    this.#closing.add(() => files.close());
+    this.#closing.add(async () => files.close());
     const rib = openRib(daemon, files, (region) => doubts.tell(region));
     const doubts = new Doubts((region) => rib.regions.get(region)?.apis ?? [], log);
     this.#closing.add(() => doubts.close());

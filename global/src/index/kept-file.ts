@@ -1,6 +1,7 @@
 /** A small JSON file that is always replaced as a whole, so a reader never sees half of it. */
-import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
+import { writeDurably } from "@patina/system";
 import { z } from "zod";
 
 export class KeptFile<T> {
@@ -33,12 +34,11 @@ export class KeptFile<T> {
     }
   }
 
-  /** Throws `store-failed`, and then has changed nothing. */
+  /** Waits until the file is on disk. Throws `store-failed`. */
   write(value: T): void {
-    const text = `${JSON.stringify(value, undefined, 2)}\n`;
+    const text = keptText(value);
     try {
-      writeFileSync(`${this.path}.new`, text);
-      renameSync(`${this.path}.new`, this.path);
+      writeDurably(this.path, text);
     } catch (cause) {
       throw new AppError("store-failed", `cannot write ${this.path}: ${messageOf(cause)}`, {
         cause,
@@ -47,4 +47,8 @@ export class KeptFile<T> {
     }
     this.#text = text;
   }
+}
+
+export function keptText(value: unknown): string {
+  return `${JSON.stringify(value, undefined, 2)}\n`;
 }

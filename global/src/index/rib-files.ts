@@ -3,11 +3,12 @@ import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { NOTHING_OFF, Quarantine, type QuarantinedRow, suspectsIn, type Switches } from "@patina/placement";
+import { BackgroundFile } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import { z } from "zod";
 import { DirectoryWatch } from "./directory-watch.js";
 import { Journal } from "./journal.js";
-import { KeptFile } from "./kept-file.js";
+import { KeptFile, keptText } from "./kept-file.js";
 
 const route = z.object({
   region: z.string(),
@@ -51,6 +52,8 @@ export class RibFiles {
   readonly quarantine: Quarantine;
   readonly #log: Logger;
   readonly #quarantineFile: KeptFile<QuarantineFile>;
+  /** Writes the same file while the router serves, so that no answer waits for the disk. */
+  readonly #quarantineWriter: BackgroundFile;
   readonly #switchesFile: KeptFile<Switches>;
   readonly #onSwitched = new Set<() => Promise<void>>();
   readonly #watch: DirectoryWatch;
@@ -64,6 +67,9 @@ export class RibFiles {
     this.#log = log;
     this.journal = new Journal(join(dir, "map-journal.json"));
     this.#quarantineFile = new KeptFile<QuarantineFile>(join(dir, "map-quarantine.json"), quarantineFile);
+    this.#quarantineWriter = new BackgroundFile(this.#quarantineFile.path, (failure) => {
+      if (failure !== undefined) this.#saveAgainLater(failure);
+    });
     this.#switchesFile = new KeptFile<Switches>(join(dir, SWITCHES_FILE), API.setSwitches.body());
     this.quarantine = this.#readQuarantine();
     this.#watch = new DirectoryWatch(dir, () => this.#look(), SWITCHES_FILE);
@@ -94,17 +100,18 @@ export class RibFiles {
     this.#saving ??= setTimeout(() => this.#saveNow(), SAVE_AFTER_MS);
   }
 
-  close(): void {
+  async close(): Promise<void> {
     this.#watch.close();
     if (this.#saving !== undefined) this.#saveNow();
-    clearTimeout(this.#saving);
     this.journal.close();
+    await this.#quarantineWriter.settled();
+    clearTimeout(this.#saving);
   }
 
   #saveNow(): void {
     clearTimeout(this.#saving);
     this.#saving = undefined;
-    this.#save(this.quarantine.list(), this.quarantine.suspects());
+    this.#quarantineWriter.write(keptText(toFile(this.quarantine.list(), this.quarantine.suspects())));
   }
 
   /**
@@ -121,7 +128,7 @@ export class RibFiles {
       );
     const alone = suspectsIn(interrupted);
     const quarantine = new Quarantine(rows, [...suspects, ...alone]);
-    if (alone.length > 0) this.#save(rows, [...suspects, ...alone]); // At once, since the process may soon end again.
+    if (alone.length > 0) this.#saveBeforeServing(toFile(rows, [...suspects, ...alone]));
     return quarantine;
   }
 
@@ -144,13 +151,18 @@ export class RibFiles {
     return { rows, suspects: saved.suspects.filter((state) => typeof state === "string") };
   }
 
-  #save(rows: readonly QuarantinedRow[], suspects: readonly string[]): void {
+  /** Blocks, since the process may soon end again. */
+  #saveBeforeServing(file: QuarantineFile): void {
     try {
-      this.#quarantineFile.write({ rows: rows.map((row) => ({ ...row, lastGood: toPlain(row.lastGood) })), suspects });
-    } catch (err) {
-      this.#log.warn({ err }, "cannot save the quarantined rows yet");
-      this.#saving = setTimeout(() => this.#saveNow(), SAVE_AGAIN_AFTER_MS);
+      this.#quarantineFile.write(file);
+    } catch (thrown) {
+      this.#saveAgainLater(thrown);
     }
+  }
+
+  #saveAgainLater(err: unknown): void {
+    this.#log.warn({ err }, "cannot save the quarantined rows yet");
+    this.#saving ??= setTimeout(() => this.#saveNow(), SAVE_AGAIN_AFTER_MS);
   }
 
   #look(): void {
@@ -185,6 +197,10 @@ export class RibFiles {
     }
     await this.#followed;
   }
+}
+
+function toFile(rows: readonly QuarantinedRow[], suspects: readonly string[]): QuarantineFile {
+  return { rows: rows.map((row) => ({ ...row, lastGood: toPlain(row.lastGood) })), suspects };
 }
 
 function toPlain(state: QuarantinedRow["lastGood"]): unknown {

@@ -25,7 +25,7 @@ const schemaSql = ["010-placements", "020-regions"]
 const log = createLogger("silent", "test");
 let dir: string;
 let store: SqliteStore;
-let opened: { close: () => void }[] = [];
+let opened: { close: () => Promise<void> | void }[] = [];
 let hlc = 1n;
 
 beforeEach(() => {
@@ -34,8 +34,8 @@ beforeEach(() => {
   store = new SqliteStore({ path: join(dir, "state.db"), cluster, node: newNodeId(), newDbId, schemaSql });
 });
 
-afterEach(() => {
-  for (const each of opened) each.close();
+afterEach(async () => {
+  for (const each of opened) await each.close();
   opened = [];
   store.close();
   rmSync(dir, { recursive: true, force: true });
@@ -100,13 +100,13 @@ test("is built from the tables, follows changes, and forgets deleted rows", () =
   expect(classes(rib, "web")).toEqual(["fra standby"]);
 });
 
-test("an invalid row is reported once, and the last valid one stays, also after a restart, until a valid one arrives", () => {
+test("an invalid row is reported once, and the last valid one stays, also after a restart, until a valid one arrives", async () => {
   const first = start();
   write(first.rib, heartbeat('["http://good:1"]'));
   write(first.rib, heartbeat("[7]"));
   expect(first.rib.regions.get("iad")?.apis).toEqual(["http://good:1"]);
   expect(first.told).toHaveLength(1);
-  first.files.close();
+  await first.files.close();
   opened = [];
   const second = start();
   expect(second.rib.regions.get("iad")?.apis).toEqual(["http://good:1"]);
@@ -150,12 +150,12 @@ test("random rows among valid ones are left out, and every valid one is in the m
   fc.assert(property, { numRuns: 30 });
 });
 
-test("an invalid entry in the file of quarantined rows costs only that entry, and a damaged file no start", () => {
+test("an invalid entry in the file of quarantined rows costs only that entry, and a damaged file no start", async () => {
   const first = start();
   write(first.rib, heartbeat('["http://good:1"]'));
   write(first.rib, heartbeat("[7]"));
   write(first.rib, placement(""));
-  first.files.close();
+  await first.files.close();
   opened = [];
   const path = join(dir, "map-quarantine.json");
   const saved = JSON.parse(readFileSync(path, "utf8")) as { rows: unknown[] };

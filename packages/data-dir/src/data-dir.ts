@@ -13,12 +13,12 @@
  *   lock         held while a process uses the directory
  *   probe        exists for a moment, to test the disk
  */
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { isRemembered, type Remembered } from "@patina/replication";
 import { AppError, isNodeId, messageOf, type NodeId } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { BackgroundFile, newNodeId, writeDurably } from "@patina/system";
+import { BackgroundFile, makeDirectoryDurably, newNodeId, removeDurably, writeDurably } from "@patina/system";
 
 export interface Identity {
   readonly nodeId: NodeId;
@@ -143,7 +143,7 @@ export class DataDir {
   #save(name: string, text: string | undefined): void {
     const path = join(this.path, name);
     try {
-      if (text === undefined) rmSync(path, { force: true });
+      if (text === undefined) removeDurably(path);
       else writeText(path, text);
       this.#unsaved.delete(name);
     } catch (thrown) {
@@ -156,7 +156,7 @@ export class DataDir {
 function takeLock(path: string): Database {
   let lock: Database | undefined;
   try {
-    mkdirSync(path, { recursive: true });
+    makeDirectoryDurably(path);
     lock = new Database(join(path, "lock"), { timeout: 0 });
     lock.pragma("locking_mode = EXCLUSIVE");
     lock.pragma("journal_mode = MEMORY"); // A journal file would need room.

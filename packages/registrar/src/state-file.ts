@@ -1,8 +1,8 @@
 /** The files in which the registrar remembers things over a restart. Only their owner reads them: the headers of checks may have tokens. */
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
-import { writeSecret } from "@patina/system";
+import { removeDurably, writeSecret } from "@patina/system";
 
 const KINDS = ["registered", "additions", "reports", "files", "follows"] as const;
 
@@ -40,5 +40,5 @@ export interface StatePlace {
 }
 
 export function forgetState(place: StatePlace, kinds: readonly (typeof KINDS)[number][] = KINDS): void {
-  for (const kind of kinds) rmSync(new StateFile(place, kind).path, { force: true });
+  for (const kind of kinds) removeDurably(new StateFile(place, kind).path);
 }

@@ -31,13 +31,14 @@ export class BackgroundFile {
   async #writeWaiting(): Promise<void> {
     for (let text = this.#waiting; text !== undefined; text = this.#waiting) {
       this.#waiting = undefined;
-      this.#onWritten(await replace(this.#path, text).catch((thrown: unknown) => thrown as Error));
+      this.#onWritten(await writeInBackground(this.#path, text).catch((thrown: unknown) => thrown as Error));
     }
     this.#writing = undefined;
   }
 }
 
-async function replace(path: string, text: string): Promise<undefined> {
+/** For a caller that awaits each write before it begins the next one. */
+export async function writeInBackground(path: string, text: string): Promise<undefined> {
   const aside = `${path}.new`;
   await sync(aside, text);
   await rename(aside, path);

@@ -6,7 +6,14 @@
 export { addressIn, isLoopback, listenError, parseAddress, unmapped } from "./address.js";
 export { bootId } from "./boot-id.js";
 export { hostNow, machineNs, monotonicMs, systemNow, useClock } from "./clock.js";
-export { moveDurably, writeDurably } from "./durable-write.js";
+export {
+  makeDirectoryDurably,
+  moveDurably,
+  removeDurably,
+  syncToDisk,
+  syncTreeToDisk,
+  writeDurably,
+} from "./durable-write.js";
 export { newBytes, newCounter, newDbId, newKey, newNodeId, newSeed } from "./entropy.js";
 export { JSON_HINT, jsonMistake, parseJsonText, readJsonFile } from "./text/json-file.js";
 export { decodePem } from "./text/pem.js";
@@ -15,6 +22,7 @@ export { decodeText, readTextFile } from "./text/text-file.js";
 export { openText, type TextStream } from "./text/text-stream.js";
 export { waitForFarAddresses } from "./far-addresses.js";
 export { fileMark } from "./file-mark.js";
+export { type NamedFile, writeTogether } from "./files-together.js";
 export { everySeconds, everySecondsAlone, type Stop } from "./repeat.js";
 export { Closing } from "./closing.js";
 export { undoGroupWrite, writePublic, writeSecret } from "./secret-files.js";
@@ -29,4 +37,4 @@ export { type HostSettings, hostSettings } from "./host-settings.js";
 export { addressesOfName, interfaceAddresses, OwnAddresses, sourceTowards } from "./own-addresses.js";
 export { whyUnreachable } from "./reachable.js";
 export { giveWay, inSlices, SLICE_MS, Slices } from "./slices.js";
-export { BackgroundFile } from "./background-file.js";
+export { BackgroundFile, writeInBackground } from "./background-file.js";

@@ -2,20 +2,10 @@
  * Writes certificates and secrets durably, since a key must survive a power failure if the data encrypted with it does. A
  * replaced file keeps its owner, its mode and its links, so that the agent's user can still read it.
  */
-import {
-  chmodSync,
-  existsSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  readlinkSync,
-  realpathSync,
-  type Stats,
-  statSync,
-} from "node:fs";
+import { chmodSync, existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { printable } from "@patina/base";
-import { writeDurably } from "./durable-write.js";
+import { makeDirectoryDurably, writeDurably } from "./durable-write.js";
 
 const SECRET_MODE = 0o600;
 const PUBLIC_MODE = 0o644;
@@ -28,11 +18,11 @@ const GROUP_WRITE = 0o020;
  * group.
  */
 export function writeSecret(path: string, text: string): void {
-  write(path, text, (before) => ((before & TOO_OPEN) === 0 ? before : SECRET_MODE), SECRET_MODE);
+  writeInPlaceOf(path, path, text, true);
 }
 
 export function writePublic(path: string, text: string): void {
-  write(path, text, (before) => before, PUBLIC_MODE);
+  writeInPlaceOf(path, path, text, false);
 }
 
 /**
@@ -47,30 +37,33 @@ export function undoGroupWrite(dir: string): void {
   }
 }
 
-function write(path: string, text: string, kept: (mode: number) => number, fresh: number): void {
+/** Writes `path` with the owner and the mode that a replacement of the file `replaced` must have. */
+export function writeInPlaceOf(replaced: string, path: string, text: string, isSecret: boolean): void {
   const target = targetOf(path);
-  const before = statSync(target, { throwIfNoEntry: false });
-  mkdirSync(dirname(target), { recursive: true });
-  if (before === undefined) return writeDurably(target, text, fresh);
-  replace(target, text, kept(before.mode & 0o777), before);
-}
-
-/** Keeps the owner of the replaced file. If this user may not do that, a note tells the operator. */
-function replace(path: string, text: string, mode: number, { uid, gid }: Stats): void {
+  const before = statSync(replaced, { throwIfNoEntry: false });
+  makeDirectoryDurably(dirname(target));
+  if (before === undefined) return writeDurably(target, text, isSecret ? SECRET_MODE : PUBLIC_MODE);
+  const { uid, gid } = before;
+  const mode = isSecret && (before.mode & TOO_OPEN) !== 0 ? SECRET_MODE : before.mode & 0o777;
   try {
-    writeDurably(path, text, mode, { uid, gid });
+    writeDurably(target, text, mode, { uid, gid });
   } catch (thrown) {
     // A user namespace that does not know the owner reports EINVAL.
     if (!["EPERM", "EINVAL"].includes(String((thrown as NodeJS.ErrnoException).code))) throw thrown;
-    writeDurably(path, text, mode);
-    const warning = `${path} was of user ${uid} and group ${gid}, and now is yours: give it back, or its agent cannot read it`;
+    writeDurably(target, text, mode);
+    const warning = `${targetOf(replaced)} was of user ${uid} and group ${gid}, and now is yours: give it back, or its agent cannot read it`;
     process.stderr.write(`${printable(warning)}\n`);
   }
+}
+
+/** What a symbolic link points to, as it is written. Undefined for anything else. */
+export function linkTextOf(path: string): string | undefined {
+  return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true ? readlinkSync(path) : undefined;
 }
 
 /** The target of a symbolic link, even if the target does not exist yet. */
 function targetOf(path: string): string {
   if (existsSync(path)) return realpathSync(path);
-  const isLink = lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true;
-  return isLink ? resolve(dirname(path), readlinkSync(path)) : path;
+  const link = linkTextOf(path);
+  return link === undefined ? path : resolve(dirname(path), link);
 }

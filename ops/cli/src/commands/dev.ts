@@ -1,9 +1,9 @@
 /** `patina dev`: runs a two-tier fleet with sample data on this host until Ctrl-C. */
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, EXIT } from "@patina/base";
 import { DEFAULT_DIR, findRouter, type Fleet, waitUntilConsistent } from "@patina/operator";
-import { systemNow } from "@patina/system";
+import { systemNow, writeDurably } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { DEFAULT_SHAPE } from "../dev/layout.js";
@@ -99,7 +99,7 @@ async function fill(
   const mark = join(fleet.layout.dir, `sample-${machines}.loaded`);
   if (machines > 0 && !existsSync(mark)) {
     await loadSample(file, machines);
-    writeFileSync(mark, "");
+    writeDurably(mark, "");
   }
   return waitUntilConsistent(file, await findRouter(file), SETTLE_WITHIN_MS);
 }

@@ -33,12 +33,13 @@ export async function init(flags: InitFlags): Promise<void> {
   const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
   const before = fleet.isNew ? undefined : fleet.read();
   const key = await keyOf(fleet, before, flags);
+  // The key comes first, so that no interruption leaves a fleet that looks as if it had none.
+  if (key !== undefined) fleet.keys.prepare(key.store, key.ring);
   const { machines } = await fleet.init(regions, { checkpoints, retention, locations });
   const back = machines.filter(({ cluster }) => before?.retired.includes(cluster) === true).map(({ name }) => name);
   if (back.length > 0) note(`These hosts of a retired region are listed again: ${back.join(", ")}.`);
   if (key !== undefined) {
-    fleet.keys.prepare(key.store, key.ring);
-    fleet.keys.adopt(key.store);
+    fleet.adoptKey(key.store);
     noteKeyBackup(fleet);
   }
   if (
@@ -67,9 +68,11 @@ async function keyOf(
   flags: InitFlags,
 ): Promise<{ store: string; ring: KeyRing } | undefined> {
   const present = keys.present();
-  const ring = await chosenKey(flags, present);
-  if (ring === undefined) return undefined;
   const url = flags.checkpoints ?? before?.checkpoints;
+  // An interrupted run may have made the key already, and the operator may have a copy of it.
+  const made = present ?? (url === undefined ? undefined : keys.prepared(openObjectStore(url).url));
+  const ring = await chosenKey(flags, made);
+  if (ring === undefined) return undefined;
   if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
   const isInUse = before !== undefined && before.machines.length > 0 && before.checkpoints === url;
   // Hosts may have got their key through local settings, which the directory does not know.

@@ -69,6 +69,7 @@ async function rotate(
   const { dir, out, force } = flags;
   const fleet = new FleetDir(dir);
   const { machines } = fleet.read(cluster);
+  fleet.storeKey(); // No round may begin if its host files cannot be written.
   const round = nextRound(fleet, cluster);
   const behind = force === true ? [] : await machinesBehind(fleet, cluster, round);
   if (behind.length > 0) {

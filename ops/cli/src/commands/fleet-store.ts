@@ -92,7 +92,7 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
     if (copied !== undefined) noteCopied(copied);
     dir.write({ ...dir.read(), checkpoints: url });
   }
-  dir.keys.adopt(store);
+  dir.adoptKey(store);
   note(pc.dim("switching the agents"));
   const { switched, left } = await switchAgents(fleet, to);
   note(`The fleet's store is ${store}; ${counted(switched, "agent")} switched. Nothing was deleted in the former one.`);

@@ -1,7 +1,7 @@
 /** Named fleets of a person, in a file of the home directory. One of them is the present one. */
-import { existsSync, mkdirSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { homedir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { readJsonFile, writePublic } from "@patina/system";
 import { z } from "zod";
@@ -38,9 +38,7 @@ export function readContexts(): Contexts {
 }
 
 export function writeContexts(contexts: Contexts): void {
-  const file = fileOf();
-  mkdirSync(dirname(file), { recursive: true });
-  writePublic(file, `${JSON.stringify(contexts, undefined, 2)}\n`);
+  writePublic(fileOf(), `${JSON.stringify(contexts, undefined, 2)}\n`);
 }
 
 /**

@@ -1,10 +1,11 @@
 /** Plans the directories, ports and configuration files of a local fleet. Nothing here starts a process. */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { must } from "@patina/base";
 import type { Fleet, FleetAgent } from "@patina/operator";
 import { featureSections, memberPathsIn } from "@patina/provisioning";
+import { makeDirectoryDurably, writeDurably } from "@patina/system";
 import { stringify } from "smol-toml";
 
 export interface FleetShape {
@@ -125,7 +126,7 @@ export function writeLayout(
 ): void {
   const globalApis = layout.fleet.global.map(({ api }) => api);
   for (const agent of layout.agents) {
-    mkdirSync(join(agent.node_dir, ".."), { recursive: true });
+    makeDirectoryDurably(join(agent.node_dir, ".."));
     const peers = layout.agents.filter(({ cluster }) => cluster === agent.cluster);
     const { keyring, ...tls } = memberPathsIn(agent.tls_dir);
     const config = {
@@ -154,9 +155,7 @@ export function writeLayout(
           }),
       ...(agent.role === "regional" && holdDownMs !== undefined ? { summary: { hold_down_ms: holdDownMs } } : {}),
     };
-    writeFileSync(agent.config, stringify(config));
+    writeDurably(agent.config, stringify(config));
   }
-  const file = join(layout.dir, "fleet.json");
-  writeFileSync(`${file}.new`, `${JSON.stringify(layout.fleet, undefined, 2)}\n`);
-  renameSync(`${file}.new`, file);
+  writeDurably(join(layout.dir, "fleet.json"), `${JSON.stringify(layout.fleet, undefined, 2)}\n`);
 }

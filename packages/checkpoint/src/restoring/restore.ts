@@ -178,6 +178,7 @@ async function build(
     const deltas = await fetchChain(restore, building);
     tell("prepare");
     await writeFile(join(building, ALTERED), "");
+    await syncPath(building); // No change of the image may reach the disk before this mark.
     await prepare(image, deltas);
     for (const { path } of deltas) await unlink(path);
     await unlink(join(building, ALTERED));

@@ -1,23 +1,13 @@
 /** Makes this host a worker with a join token: it makes a key, has a signer certify it, and installs what the signer sends. */
 import { createPublicKey } from "node:crypto";
 import { lookup } from "node:dns/promises";
-import {
-  existsSync,
-  lchownSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, asAppError, type ErrorCode, messageOf, type NodeId, Rng } from "@patina/base";
 import { API } from "@patina/contract";
-import { callSigner, enrolledPaths, type Issued, loadConfig, storeIssued } from "@patina/daemon";
+import { callSigner, enrolledPaths, loadConfig } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
 import { keyFileNameIn } from "@patina/recovery";
 import {
@@ -32,8 +22,9 @@ import {
   signApplication,
   validityProblem,
 } from "@patina/security";
-import { newSeed, systemNow, undoGroupWrite, writeSecret } from "@patina/system";
+import { newSeed, systemNow, undoGroupWrite } from "@patina/system";
 import { z } from "zod";
+import { GIVEN_ADDRESS, installKeys, removeOtherStoreKeys } from "./enrolled-keys.js";
 import { planSchema } from "./fleet-dir.js";
 import { type Directories, type Installed, installMachine } from "./install.js";
 import { enrolledFileOf } from "./machine-file.js";
@@ -52,8 +43,6 @@ export interface Enrolment extends Directories {
   readonly tell: (text: string) => void;
 }
 
-/** The file that keeps `--address` for later runs. */
-const GIVEN_ADDRESS = "address";
 const RETRY_FIRST_MS = 1000;
 const RETRY_MAX_MS = 30_000;
 /** Waiting may help with these. */
@@ -115,9 +104,10 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & { readonl
   const { address, fleet } = accepted;
   // A signer of an earlier release passes the key on only as a part of the fleet.
   const { checkpoint_key: storeKey } = fleet;
-  installKeys(home, { ...accepted, checkpoint_key: storeKey }, applicant);
+  installKeys(home, { ...accepted, checkpoint_key: storeKey }, applicant, present?.credentials);
   const keyName = storeKey === undefined ? undefined : keyFileNameIn(storeKey);
   const installed = installMachine(enrolledFileOf(fleet, { cluster, name, address }, keyName), enrolment);
+  removeOtherStoreKeys(home, keyName);
   enrolment.tell(`This host is the worker ${name} of ${cluster}, at ${address}, as node ${node}.`);
   return { ...installed, cluster };
 }
@@ -228,26 +218,4 @@ async function ask(url: string, text: string, { token, key, name, address: wante
     },
   });
   return { ...enrolledDocument().parse(answer), address };
-}
-
-/**
- * Fills a new directory and moves it into place. So all files arrive together, and root follows no link that the agent's user may
- * have left in the old one. They belong to the owner of `home`, who renews them.
- */
-function installKeys(home: string, issued: Issued, { key, address }: Applicant): void {
-  mkdirSync(home, { recursive: true });
-  const [dir, fresh] = [join(home, "tls"), mkdtempSync(join(home, "tls-"))];
-  try {
-    writeSecret(enrolledPaths(fresh).key, key);
-    storeIssued(fresh, issued, key);
-    if (address !== undefined) writeSecret(join(fresh, GIVEN_ADDRESS), `${address}\n`);
-    const { uid, gid } = statSync(home);
-    const names = [...readdirSync(fresh, { recursive: true, encoding: "utf8" }), "."];
-    if (process.getuid?.() === 0) for (const name of names) lchownSync(join(fresh, name), uid, gid);
-    if (existsSync(dir)) renameSync(dir, `${fresh}.old`);
-    renameSync(fresh, dir);
-    rmSync(`${fresh}.old`, { recursive: true, force: true });
-  } finally {
-    rmSync(fresh, { recursive: true, force: true });
-  }
 }

@@ -7,14 +7,15 @@
  *   operator/                the operator's own certificates, for PATINA_IDENTITY
  *   members/<cluster>/<name>/  the certificate of each host, kept so that it stays the same node
  */
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
+import { type KeyRing, openObjectStore } from "@patina/checkpoint";
 import { formatAddress } from "@patina/endpoints";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER } from "@patina/operator";
 import { checkpointConfigSchema } from "@patina/recovery";
 import { memberNameOf } from "@patina/security";
-import { readJsonFile, writePublic } from "@patina/system";
+import { readJsonFile, removeDurably, writePublic } from "@patina/system";
 import { z } from "zod";
 import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";
 import { issueClient } from "../tls/client-dir.js";
@@ -47,6 +48,8 @@ export const planSchema = z.object({
   retired_machines: z.array(machine).optional(),
   locations: z.record(z.string(), z.object({ lat: z.number(), lon: z.number() })).default({}),
   checkpoints: z.string().optional(),
+  /** The store for which the directory has had a key, so that a missing key file is noticed. Commands of 0.4.0 drop this. */
+  sealed_store: z.string().optional(),
   /** Which checkpoints the agents delete. */
   retention: checkpointConfigSchema.shape.retention.unwrap().optional(),
   /** Operators' tokens need a signature. Fleets of earlier releases have tokens without one, and so lack this. */
@@ -119,6 +122,32 @@ export class FleetDir {
     writePublic(join(this.dir, "fleet.json"), `${JSON.stringify(plan, undefined, 2)}\n`);
   }
 
+  /** Makes the key that was prepared for the fleet's store the present one. `store` is the URL in its normal form. */
+  adoptKey(store: string): void {
+    this.keys.adopt(store);
+    if (existsSync(this.keys.path)) this.write({ ...this.read(), sealed_store: store });
+  }
+
+  /**
+   * The key for host files; undefined if the store has none. Throws `sealing-mismatch` if the store should have a key that is not in its
+   * place, since hosts without it would write plain checkpoints.
+   */
+  storeKey(): KeyRing | undefined {
+    const { checkpoints, sealed_store: sealed, machines, retired_machines: retired = [] } = this.read();
+    if (checkpoints === undefined) return undefined;
+    const { url: store } = openObjectStore(checkpoints);
+    const [present, prepared] = [this.keys.present(), this.keys.prepared(store)];
+    if (prepared !== undefined && prepared.names !== present?.names) {
+      if (machines.length + retired.length > 0) throw unadoptedKey(this, checkpoints, this.keys.pathFor(store));
+      this.keys.adopt(store); // `fleet init` was interrupted, and no host uses the store yet.
+      return prepared;
+    }
+    if (present !== undefined || sealed !== store) return present;
+    throw new AppError("sealing-mismatch", `${this.keys.path} is missing, and it is the key of ${store}`, {
+      hint: `Copy it back from your backup, or from a host's checkpoint-*.json. To go on without a key, delete the line "sealed_store" in ${join(this.dir, "fleet.json")}.`,
+    });
+  }
+
   /** Adds the regions that are missing. The others, and all keys, stay as they are. */
   async init(
     regions: readonly string[],
@@ -128,7 +157,8 @@ export class FleetDir {
       ? { regions: [], retired: [], locations: {}, signed_operators: true, machines: [] }
       : this.read();
     const all = [...new Set([...before.regions, ...regions])];
-    for (const cluster of [GLOBAL_CLUSTER, ...all]) await this.#ensureAuthority(cluster);
+    for (const cluster of [GLOBAL_CLUSTER, ...all])
+      await this.#ensureAuthority(cluster, cluster === GLOBAL_CLUSTER ? !this.isNew : before.regions.includes(cluster));
     const { retired_machines: former = [], ...kept } = before;
     const isBack = (it: Machine): boolean => all.includes(it.cluster);
     const isFree = ({ address }: Machine): boolean => before.machines.every((it) => it.address !== address);
@@ -191,17 +221,30 @@ export class FleetDir {
 
   /** A host that is added under this name later gets a new key, and is a new node. */
   forgetKey(machine: Machine): void {
-    rmSync(this.memberDir(machine), { recursive: true, force: true });
+    removeDurably(this.memberDir(machine));
   }
 
   authorityDir(cluster: string): string {
     return join(this.dir, "authorities", cluster);
   }
 
-  async #ensureAuthority(cluster: string): Promise<void> {
+  /** An interrupted `init` may have made the authority of a cluster that is not listed yet, and not the operator's certificate. */
+  async #ensureAuthority(cluster: string, isListed: boolean): Promise<void> {
     const dir = this.authorityDir(cluster);
-    if (isAuthorityDir(dir)) return;
-    await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: false });
+    if (!isAuthorityDir(dir)) await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: false });
+    else if (isListed || existsSync(join(this.operator, `${cluster}.crt`))) return;
     await this.renewOperator(cluster);
   }
+}
+
+/** The directory cannot tell whether the hosts have written plain checkpoints since, so the operator has to choose. */
+function unadoptedKey({ dir }: FleetDir, url: string, path: string): AppError {
+  const moveStore = `patina fleet move-store --dir ${dir}`;
+  return new AppError(
+    "sealing-mismatch",
+    `an interrupted command made the key ${path} for ${url}, but no host has received it`,
+    {
+      hint: `If that was a move, finish it: \`${moveStore} '${url}'\`. If it was \`fleet init\`, the hosts write plain checkpoints: encrypt them with \`${moveStore} NEW-URL --encrypt\`, or delete that key file to leave them plain.`,
+    },
+  );
 }

@@ -1,9 +1,9 @@
 /** Writes the files of a host to their places. A configuration that somebody has changed is kept. */
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
-import { join, resolve } from "node:path";
-import { interfaceAddresses, writePublic, writeSecret } from "@patina/system";
+import { basename, dirname, join, resolve } from "node:path";
+import { interfaceAddresses, removeDurably, writePublic, writeSecret, writeTogether } from "@patina/system";
 import { type MachineFile, PLACES } from "./machine-file.js";
 
 export interface Directories {
@@ -27,8 +27,13 @@ const IPV6_ONLY_SOCKETS = "/proc/sys/net/ipv6/bindv6only";
 
 export function installMachine({ cluster, config, files, removed }: MachineFile, directories: Directories): Installed {
   const [etc, data] = [resolve(directories.etc), resolve(directories.data)];
-  for (const { path, text, secret } of files) (secret ? writeSecret : writePublic)(join(etc, path), text);
-  for (const path of removed) rmSync(join(etc, path), { force: true });
+  // An agent starts only if its certificate, its key and its authorities match.
+  const ownDir = `tls/${cluster}`;
+  const own = files.flatMap((file) => (dirname(file.path) === ownDir ? { ...file, name: basename(file.path) } : []));
+  if (own.length > 0) writeTogether(join(etc, ownDir), cluster, own);
+  for (const { path, text, secret } of files)
+    if (dirname(path) !== ownDir) (secret ? writeSecret : writePublic)(join(etc, path), text);
+  for (const path of removed) removeDurably(join(etc, path));
   const path = join(etc, `${cluster}.toml`);
   const before = existsSync(path) ? readFileSync(path, "utf8") : undefined;
   if (before !== undefined && isChanged(before)) return { config: path, isKept: true, isNew: false };

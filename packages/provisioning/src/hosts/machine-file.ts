@@ -55,6 +55,7 @@ export async function machineFileOf(
   isRenewed = false,
 ): Promise<MachineFile> {
   const { cluster, name, address } = machine;
+  const ring = fleet.storeKey();
   const isGlobal = cluster === GLOBAL_CLUSTER;
   const dir = fleet.memberDir(machine);
   const { cert, key } = memberPathsIn(dir);
@@ -68,7 +69,6 @@ export async function machineFileOf(
   // Each tier recognizes the members of the other one by their authority.
   const pathOf = (other: string): string => `tls/${isGlobal ? "regions" : "routers"}/${other}.crt`;
   const others = isGlobal ? plan.regions : [GLOBAL_CLUSTER];
-  const ring = plan.checkpoints === undefined ? undefined : fleet.keys.present();
   const storeKey = ring && { name: keyFileNameOf(ring), text: textOfKeyRing(ring) };
   const files = [
     { path: `tls/${cluster}/ca.crt`, text: authority.trusted, secret: false },

@@ -21,12 +21,7 @@ import {
 } from "@patina/security";
 import { newKey, newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
 import { z } from "zod";
-import {
-  createAuthorityDir,
-  createSignersAuthority,
-  forgetReplaced,
-  signersAuthorityIn,
-} from "../tls/authority-dir.js";
+import { createAuthorityDir, forgetReplaced } from "../tls/authority-dir.js";
 import { AUTHORITY_DAYS, validFor } from "../tls/validity.js";
 import { apiOf, type FleetDir, type Machine } from "./fleet-dir.js";
 
@@ -50,17 +45,15 @@ export function nextRound(fleet: FleetDir, cluster: string): Round {
 export async function beginRound(fleet: FleetDir, cluster: string, round: Round): Promise<void> {
   const dir = fleet.authorityDir(cluster);
   const ring = keyringOf(fleet, cluster);
-  const save = (next: Keyring): void => writeSecret(join(dir, "keyring.json"), formatKeyring(next));
   if (round === "trust") {
-    save(installKey(ring, newKey())); // First: a second replacement after a crash would drop the authority that is in use.
-    await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: true });
-    if ((await signersAuthorityIn(dir)) !== undefined) await createSignersAuthority(dir);
+    const rotatedKeyring = formatKeyring(installKey(ring, newKey()));
+    await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: true, rotatedKeyring });
     writePublic(join(fleet.operator, `${cluster}.ca.crt`), (await fleet.authority(cluster)).trusted);
     return;
   }
   if (round === "forget") await forgetReplaced(dir);
   await fleet.renewOperator(cluster);
-  save(round === "use" ? useNewestKey(ring) : removeOldKeys(ring));
+  writeSecret(join(dir, "keyring.json"), formatKeyring(round === "use" ? useNewestKey(ring) : removeOldKeys(ring)));
 }
 
 /** The cluster's own hosts, and in rounds that change the trusted authorities also those of the other tier. */

@@ -7,10 +7,10 @@
  *   former-checkpoint-<id>.json     those of former stores
  */
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync, renameSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { keyFileNameOf, type KeyRing, parseKeyRing, textOfKeyRing } from "@patina/checkpoint";
-import { writeSecret } from "@patina/system";
+import { moveDurably, writeSecret } from "@patina/system";
 
 export class StoreKeys {
   readonly path: string;
@@ -27,12 +27,12 @@ export class StoreKeys {
   }
 
   prepared(store: string): KeyRing | undefined {
-    return ringIn(this.#pathFor(store));
+    return ringIn(this.pathFor(store));
   }
 
   /** Call it before anything is sealed with the key, so that an interruption cannot lose it. */
   prepare(store: string, ring: KeyRing): void {
-    writeSecret(this.#pathFor(store), textOfKeyRing(ring));
+    writeSecret(this.pathFor(store), textOfKeyRing(ring));
   }
 
   /** Makes the key that was prepared for this store the present one, if there is one. */
@@ -41,10 +41,10 @@ export class StoreKeys {
     if (next === undefined) return;
     if (before !== undefined && before.names !== next.names)
       writeSecret(join(this.#dir, `former-${keyFileNameOf(before)}`), textOfKeyRing(before));
-    renameSync(this.#pathFor(store), this.path);
+    moveDurably(this.pathFor(store), this.path);
   }
 
-  #pathFor(store: string): string {
+  pathFor(store: string): string {
     return join(this.#dir, `checkpoint-key.for-${createHash("sha256").update(store).digest("hex").slice(0, 16)}.json`);
   }
 }

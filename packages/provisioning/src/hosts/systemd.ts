@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { AppError, messageOf } from "@patina/base";
 import { loadConfig } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { writePublic, writeSecret } from "@patina/system";
+import { syncTreeToDisk, writePublic, writeSecret } from "@patina/system";
 import { home } from "../programs.js";
 import type { Directories } from "./install.js";
 import { type Patience, watchStart } from "./start-watch.js";
@@ -111,6 +111,8 @@ export async function startService(
     for (const unit of units) {
       ({ service } = unit);
       execFileSync("systemctl", ["enable", service], { stdio: "ignore" });
+      // `systemctl enable` syncs nothing, and neither does a change of group. The next boot needs both.
+      for (const dir of [UNITS, etc]) syncTreeToDisk(dir);
       if (service === agent) waiting = await startAgent(unit, join(data, cluster, "node"), patience);
       // The other units are ordered after the agent, so their start would wait with it.
       else execFileSync("systemctl", waiting === undefined ? unit.start : ["--no-block", ...unit.start]);

@@ -7,7 +7,7 @@
  *   keyring.json   the keys that encrypt datagrams, the same for every member
  */
 import { X509Certificate } from "node:crypto";
-import { existsSync, readFileSync, renameSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import {
@@ -23,7 +23,16 @@ import {
   openAuthorityFile,
   readSecret,
 } from "@patina/security";
-import { decodePem, newKey, newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
+import {
+  decodePem,
+  type NamedFile,
+  newKey,
+  newNodeId,
+  systemNow,
+  writePublic,
+  writeSecret,
+  writeTogether,
+} from "@patina/system";
 import { readCertificate } from "./read-certificate.js";
 import { validFor } from "./validity.js";
 
@@ -39,6 +48,8 @@ export interface NewAuthority {
   readonly days: number;
   /** Replaces an existing authority. Its certificate stays trusted, so that members can switch one by one. */
   readonly replace: boolean;
+  /** The keyring of a rotation's first round. It arrives together with the new authority, and the signers get a new one too. */
+  readonly rotatedKeyring?: string;
 }
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/;
@@ -49,7 +60,7 @@ const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n
  */
 export async function createAuthorityDir(
   dir: string,
-  { cluster, days, replace }: NewAuthority,
+  { cluster, days, replace, rotatedKeyring }: NewAuthority,
 ): Promise<AuthorityDir & { readonly takesOver: boolean }> {
   const { crt, key, keyring } = pathsIn(dir);
   const isThere = existsSync(crt) || existsSync(key);
@@ -66,10 +77,23 @@ export async function createAuthorityDir(
   }
   const signers =
     before === undefined ? [] : authoritiesIn({ ca: decodePem(readFileSync(crt), crt) }).filter(isSignersAuthority);
-  for (const path of [crt, key]) if (existsSync(path)) renameSync(path, `${path}.replaced`);
-  if (!existsSync(keyring)) writeSecret(keyring, formatKeyring(newKeyring(newKey())));
-  writeSecret(key, made.key);
-  writePublic(crt, made.certificate + (before ?? "") + signers.join(""));
+  const hasSigners = rotatedKeyring !== undefined && existsSync(pathsIn(dir).signers);
+  const forSigners = hasSigners ? await newSignersAuthority(cluster, made.certificate) : undefined;
+  const ring = rotatedKeyring ?? (existsSync(keyring) ? undefined : formatKeyring(newKeyring(newKey())));
+  const trusted = made.certificate + (before ?? "") + signers.join("") + (forSigners?.certificate ?? "");
+  const secret = (name: string, text?: string): NamedFile[] =>
+    text === undefined ? [] : [{ name, text, secret: true }];
+  for (const [path, write] of [
+    [crt, writePublic],
+    [key, writeSecret],
+  ] as const)
+    if (existsSync(path)) write(`${path}.replaced`, readFileSync(path, "utf8"));
+  writeTogether(dir, cluster, [
+    ...secret("keyring.json", ring),
+    ...secret("ca.key", made.key),
+    { name: "ca.crt", text: trusted, secret: false },
+    ...secret("signers.pem", forSigners && forSigners.certificate + forSigners.key),
+  ]);
   return { ...(await openAuthorityDir(dir)), takesOver: before !== undefined };
 }
 
@@ -85,11 +109,14 @@ export async function signersAuthorityIn(dir: string): Promise<Authority | undef
 export async function createSignersAuthority(dir: string): Promise<void> {
   const { crt, signers } = pathsIn(dir);
   const { authority, trusted } = await openAuthorityDir(dir);
-  const untilMs = expiryOf(new X509Certificate(authority.certificate));
-  const validity = { ...validFor(0, systemNow().wallMs), untilMs };
-  const made = await createAuthority(authority.cluster, validity, newNodeId(), "signers");
+  const made = await newSignersAuthority(authority.cluster, authority.certificate);
   writePublic(crt, `${trusted.trimEnd()}\n${made.certificate}`); // First: a certificate without a key does no harm.
   writeSecret(signers, made.certificate + made.key);
+}
+
+async function newSignersAuthority(cluster: string, operators: string): ReturnType<typeof createAuthority> {
+  const validity = { ...validFor(0, systemNow().wallMs), untilMs: expiryOf(new X509Certificate(operators)) };
+  return createAuthority(cluster, validity, newNodeId(), "signers");
 }
 
 /** Leaves only the present authorities in `ca.crt`. */

@@ -3,11 +3,11 @@
  * `<cluster>.replaced` lists the serial numbers of the earlier certificates, which stay valid and have to be revoked with it.
  */
 import { X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { clientNameOf, clientUri, expiryOf, issueClientCertificate } from "@patina/security";
-import { newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
+import { makeDirectoryDurably, newNodeId, systemNow, writePublic, writeTogether } from "@patina/system";
 import type { AuthorityDir } from "./authority-dir.js";
 import { validFor } from "./validity.js";
 
@@ -32,11 +32,13 @@ export async function issueClient(
   const untilMs = Math.min(wanted.untilMs, expiryOf(new X509Certificate(authority.certificate)));
   const issued = await issueClientCertificate(authority, { name, right }, { ...wanted, untilMs }, newNodeId());
   const { cluster } = authority;
-  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  makeDirectoryDurably(dir, 0o700);
   noteReplaced(join(dir, `${cluster}.crt`), name);
   writePublic(join(dir, `${cluster}.ca.crt`), trusted);
-  writeSecret(join(dir, `${cluster}.key`), issued.key);
-  writePublic(join(dir, `${cluster}.crt`), issued.certificate);
+  writeTogether(dir, cluster, [
+    { name: `${cluster}.key`, text: issued.key, secret: true },
+    { name: `${cluster}.crt`, text: issued.certificate, secret: false },
+  ]);
   return { uri: clientUri({ cluster, name, right }), untilMs };
 }
 

@@ -17,7 +17,7 @@ import {
   memberNameOf,
   type Role,
 } from "@patina/security";
-import { newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
+import { newNodeId, systemNow, writePublic, writeSecret, writeTogether } from "@patina/system";
 import type { AuthorityDir } from "./authority-dir.js";
 import { readCertificate } from "./read-certificate.js";
 import { DAY_MS, validFor } from "./validity.js";
@@ -125,12 +125,12 @@ async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Pr
     { ...wanted, untilMs },
     newNodeId(),
   );
-  const paths = memberPathsIn(dir);
-  writePublic(paths.ca, from.trusted);
-  writeSecret(paths.keyring, from.keyring);
-  // An agent that reads the files now finds that key and certificate do not match, and reads them again later.
-  writeSecret(paths.key, issued.key);
-  writePublic(paths.cert, issued.certificate);
+  writeTogether(dir, from.authority.cluster, [
+    { name: "ca.crt", text: from.trusted, secret: false },
+    { name: "keyring.json", text: from.keyring, secret: true },
+    { name: "member.key", text: issued.key, secret: true },
+    { name: "member.crt", text: issued.certificate, secret: false },
+  ]);
   return { cluster: from.authority.cluster, role, node, untilMs, isCutShort: untilMs < wanted.untilMs };
 }
 

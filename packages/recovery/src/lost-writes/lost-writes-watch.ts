@@ -153,7 +153,7 @@ export class LostWritesWatch {
     this.#learn(read.map(({ id }) => id));
     [this.#looked, this.#hasFailed] = [{ firstMs: this.#looked?.firstMs ?? nowMs, lastMs: nowMs }, false];
     try {
-      writeAwaited(
+      await writeAwaited(
         nodeDir,
         this.#branches.map(({ id }) => id),
       );

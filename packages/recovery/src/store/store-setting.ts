@@ -7,7 +7,7 @@
  *
  * A lost or damaged note is safe: the configuration then leads to the former store, whose mark refuses the agent.
  */
-import { readFile, rm } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import {
   KEY_FILE_NAME,
@@ -17,7 +17,7 @@ import {
   readKeyRing,
   textOfKeyRing,
 } from "@patina/checkpoint";
-import { writeSecret } from "@patina/system";
+import { removeDurably, writeSecret } from "@patina/system";
 import { z } from "zod";
 import type { CheckpointConfig } from "../config.js";
 
@@ -74,7 +74,7 @@ export async function noteMove(config: StoreConfig, store: string, ring: KeyRing
 export async function dropSettledNote(config: StoreConfig): Promise<void> {
   const [note, { store, keyFile }] = [await readNote(config), await storeLocationOf(config)];
   if (note?.store !== config.checkpoint.store || store !== note.store || keyFile !== config.checkpoint.key_file) return;
-  for (const name of [note.key ?? [], "store.json"].flat()) await rm(beside(config, name), { force: true });
+  for (const name of [note.key ?? [], "store.json"].flat()) removeDurably(beside(config, name));
 }
 
 /** The name on a host of a key file that a signer has sent. Throws `config-invalid`. */

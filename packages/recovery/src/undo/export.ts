@@ -5,7 +5,7 @@ import { AppError, messageOf } from "@patina/base";
 import type { Damaged } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
 import { quoteName } from "@patina/store";
-import { moveDurably } from "@patina/system";
+import { moveDurably, syncToDisk } from "@patina/system";
 import { openStore } from "../store/open-store.js";
 import { columnsOf } from "../rewrite/live-rows.js";
 import { openPast, type Past } from "./past.js";
@@ -44,6 +44,7 @@ export async function exportCheckpoint(request: Export): Promise<Exported> {
   try {
     const opened = (past = await openPast({ objects, cluster, which: at, onDamaged }));
     const rows = writing(file, () => copy(opened, part));
+    writing(file, () => syncToDisk(part));
     assertFree(file, mayReplace);
     writing(file, () => moveDurably(part, resolve(file)));
     const { id, takenAtMs } = past.manifest;

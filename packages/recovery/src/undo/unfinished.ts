@@ -1,9 +1,9 @@
 /** Remembers when an undo began, until it has finished. A second attempt would otherwise also undo the writes since the first. */
 import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Hlc, messageOf } from "@patina/base";
-import { writeDurably } from "@patina/system";
+import { makeDirectoryDurably, removeDurably, writeDurably } from "@patina/system";
 
 export class UnfinishedUndo {
   /** Undefined if this is the first attempt. */
@@ -22,7 +22,7 @@ export class UnfinishedUndo {
   /** A home directory that cannot be written must not prevent a recovery. */
   note(began: Hlc): void {
     try {
-      mkdirSync(dirname(this.#path), { recursive: true });
+      makeDirectoryDurably(dirname(this.#path));
       writeDurably(this.#path, String(began));
     } catch (thrown) {
       this.#say(`cannot note when this undo began, so give --until if you have to repeat it: ${messageOf(thrown)}`);
@@ -30,6 +30,6 @@ export class UnfinishedUndo {
   }
 
   forget(): void {
-    if (existsSync(this.#path)) rmSync(this.#path, { force: true });
+    if (existsSync(this.#path)) removeDurably(this.#path);
   }
 }

@@ -4,6 +4,7 @@
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { chanceComesFromEntropy, inputsComeThroughPrograms, timeComesFromTheClock } from "./tidy/ambient.js";
+import { filesChangeDurably, needlessExceptions } from "./tidy/durable.js";
 import { twoWayFolders } from "./tidy/folders.js";
 import {
   importsPointDown,
@@ -125,6 +126,26 @@ const HOUSE_RULES: readonly Held[] = [
     rule: storesOpenInOneFile,
     bad: [["ops/cli/src/main.ts", `import { openCheckpointStore } from "@patina/checkpoint";`]],
     good: [["packages/recovery/src/store/open-store.ts", `import { openCheckpointStore } from "@patina/checkpoint";`]],
+  },
+  {
+    sentence: "the product changes files through the durable helpers",
+    rule: filesChangeDurably,
+    bad: [
+      [STORE, `import { renameSync } from "node:fs";`],
+      [STORE, `import { writeFile as put } from "node:fs/promises";`],
+      [STORE, `import { openSync } from "fs";\nopenSync(path, "w");`],
+      [STORE, `import * as fs from "node:fs";`],
+      [STORE, `import { promises } from "node:fs";`],
+      [STORE, `const fs = await import("node:fs");`],
+      ["ops/cli/src/main.ts", `import { mkdirSync } from "node:fs";`],
+      ["packages/recovery/src/undo/past.ts", `import { rmSync, writeFileSync } from "node:fs";`],
+    ],
+    good: [
+      [STORE, `import { openSync, readFileSync } from "node:fs";\nopenSync(path, "r");`],
+      [TEST, `import { writeFileSync } from "node:fs";`],
+      ["ops/bench/src/main.ts", `import { writeFileSync } from "node:fs";`],
+      ["packages/system/src/durable-write.ts", `import { renameSync } from "node:fs";`],
+    ],
   },
   {
     sentence: "time is read in one file",
@@ -281,6 +302,11 @@ test("finds the source files", () => {
 test("a package references the packages that it imports", () => {
   expect(missingReferences(root, sources).join("\n")).toBe("");
   expect(missingReferences(root, [parse(GOSSIP, `import "@patina/store";`)])).toHaveLength(1);
+});
+
+test("every exception to the durable helpers is still needed", () => {
+  expect(needlessExceptions(sources)).toEqual([]);
+  expect(needlessExceptions([])).toContain("packages/system/src/durable-write.ts");
 });
 
 test("folders of a package do not import each other both ways", () => {

@@ -22,6 +22,27 @@ export const PLANTED_GUARANTEES = [
     test: "ops/e2e/src/security/access.test.ts",
   },
   {
+    name: "power cut: a rename is not synced",
+    file: "packages/system/src/durable-write.ts",
+    from: "  syncToDisk(dirname(to));",
+    to: "",
+    test: "ops/e2e/src/hosts/power-cut-keys.network.proof.test.ts",
+  },
+  {
+    name: "power cut: a certificate and its key are replaced one by one",
+    file: "packages/system/src/files-together.ts",
+    from: "changed.length > 1 &&",
+    to: "changed.length < 0 &&",
+    test: "ops/e2e/src/hosts/power-cut-keys.network.proof.test.ts",
+  },
+  {
+    name: "power cut: history.db is never synced",
+    file: "packages/features/src/history/journal.ts",
+    from: "PRAGMA synchronous = NORMAL",
+    to: "PRAGMA wal_autocheckpoint = 500",
+    test: "ops/e2e/src/hosts/power-cut-data.network.proof.test.ts",
+  },
+  {
     name: "upgrade: probes get a format that the last release refuses",
     file: "packages/membership/src/message.ts",
     from: "const VERSION = 1;",

@@ -27,10 +27,11 @@ export {
 } from "./processes/commands.js";
 export { agentCommand, CHECKOUT, type CommandLine, PATINA, patinaIn } from "./processes/programs.js";
 export { RESTART_AFTER_MS, Service } from "./processes/service.js";
-export { STRACE, syncsIn, withTracedSyncs } from "./processes/traced-syncs.js";
+export { heldAfterRenameOf, killedAtRename, STRACE, syncsIn, withTracedSyncs } from "./processes/traced-syncs.js";
 export { run } from "./sandbox/command.js";
 export { Network } from "./sandbox/network.js";
 export { playInSandbox } from "./sandbox/play-in-sandbox.js";
+export { cutPower, needsPowerCuts, PowerDisk } from "./sandbox/power-disk.js";
 export { runInSandbox, sandboxed, whyNoSandbox } from "./sandbox/sandbox.js";
 export { isFakeTimeInstalled, WrongClock } from "./sandbox/wrong-clock.js";
 export { startBrowser } from "./tools/browser.js";

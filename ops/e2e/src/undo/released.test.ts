@@ -18,7 +18,7 @@ interface Released {
   readonly salvage: string;
 }
 
-const RELEASES = ["b09532c", "b5eda3d", "84c443d", "83e042a2"];
+const RELEASES = ["b09532c", "b5eda3d", "84c443d", "83e042a2", "00e4f0f2"];
 const ROWS = "SELECT id || ' ' || cpus FROM machines ORDER BY id";
 const CHECKPOINTED = ["m1 1", "m2 20", "m4 4"];
 
@@ -97,7 +97,7 @@ test.each(RELEASES)("the checkpoints and salvage files of %s", { timeout: 120_00
   expect(outcomesOf(await through(api, ...undoing))).toEqual({ status: 0, insert: 2, update: 1, delete: 1 });
 
   // Without the deltas, an export shows the base, but an undo must not go that far back.
-  for (const key of Object.keys(store)) if (key.includes("-d0-")) write(`released/${key}`, "damaged");
+  for (const key of Object.keys(store)) if (/-d\d-/.test(key)) write(`released/${key}`, "damaged");
   expect(await exported()).toEqual(["m1 1", "m2 2", "m3 3"]);
   expect((await through(api, ...undoing.with(4, "latest"))).stderr).toContain("checkpoint-damaged");
   expect(await agreedRows(fleet, ROWS)).toEqual(CHECKPOINTED);

@@ -5,9 +5,6 @@ export const SCHEMA_FILES: readonly URL[] = ["010-placements.sql", "020-regions.
   (name) => new URL(`../schema/${name}`, import.meta.url),
 );
 
-/** Only publications of borders write these tables. */
-export const DERIVED_TABLES = ["placements", "regions"] as const;
-
 export const INDEX = {
   /** Rows per page of a region's index, small enough that resolutions do not wait. */
   rowsPerPageMax: 2000,

@@ -22,7 +22,7 @@ await runProgram({
     const config = loadConfig(configPath, process.env, regionalConfigSchema);
     const routers = new Routers(config.global.apis);
     const globalApis = (): string[] => routers.inOrder(config.cluster.name);
-    const tier = { role: "regional", schemaSql: schemaOf(config), globalApis } as const;
+    const tier = { role: "regional", schemaSql: builtInSchema(config.machine_owners), globalApis } as const;
     const { NOTIFY_SOCKET: notifySocket } = process.env;
     const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });
     const finder = new RegionFinder(daemon, routers);
@@ -88,11 +88,7 @@ await runProgram({
   },
 });
 
-function schemaOf(config: {
-  readonly machine_owners: boolean;
-  readonly schema?: { readonly paths: readonly string[] } | undefined;
-}): string {
-  if (config.schema !== undefined) return readSchema(config.schema.paths);
+function builtInSchema(hasOwners: boolean): string {
   const own = readSchema(SCHEMA_FILES);
-  return config.machine_owners ? own : asFirstReleased(own);
+  return hasOwners ? own : asFirstReleased(own);
 }

@@ -43,6 +43,8 @@ export interface AgentPort {
   digest(bucketsOf?: string): DigestReport;
   /** The current tables, and the applied schema versions, latest first. */
   schema(): { readonly hash: string; readonly sql: string; readonly history: readonly SchemaVersion[] };
+  /** The text of this agent's schema files, or why they cannot be read. `paths` is empty for the built-in schema. */
+  schemaFiles(): { readonly paths: readonly string[]; readonly sql?: string; readonly error?: string };
   /** What another schema would change, with the write that applies it; without a write if nothing changes. */
   planSchema(sql: string, ignored: readonly string[]): PlannedSchema | Promise<PlannedSchema>;
   /** The write that erases hidden tables and columns. Throws `bad-request` for names that are not hidden. */

@@ -30,9 +30,9 @@ import { BlackBox } from "./membership/black-box.js";
 import { defaultWatchdogConfig } from "./membership/watchdog.js";
 import { Maintenance } from "./maintenance/maintenance.js";
 import type { DaemonConfig } from "./config/config.js";
-import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 import { Integrity } from "./maintenance/integrity.js";
 import { startAbove } from "./replaced-errors.js";
+import { SchemaFiles } from "./schema/schema-files.js";
 import { SchemaWatch } from "./schema/schema-watch.js";
 import { type ReportedFindings, watchFindings } from "./findings/reported-findings.js";
 import { openTransport, watchSecurity } from "./security/transport.js";
@@ -66,6 +66,7 @@ export interface DaemonParts {
   readonly log: Logger;
   readonly dataDir: DataDir;
   readonly store: SqliteStore;
+  readonly schemaFiles: SchemaFiles;
   readonly driver: AgentDriver;
   readonly readers: ReaderPool;
   readonly userWrites: UserWrites;
@@ -93,14 +94,14 @@ export interface DaemonParts {
 
 export async function assemble(options: DaemonOptions, closing: Closing): Promise<DaemonParts> {
   const { config, tier, version, onFatal } = options;
-  const { name } = config.cluster;
-  const log = createLogger(config.log.level, `${tier.role}/${name}`);
+  const log = createLogger(config.log.level, `${tier.role}/${config.cluster.name}`);
   const security = await openTransport(config, tier.role);
   const time = await openTime(config, security, closing);
   const opened = await openData({ config, log, closing }, security);
   const { agentStore, objects, generation, atStart, dataDir, standIn } = opened;
   const blackBox = new BlackBox();
-  const store = openStore({ config, tier, dataDir, blackBox, generation });
+  const schemaFiles = new SchemaFiles(config.schema?.paths, tier.schemaSql);
+  const store = openStore({ config, schemaFiles, dataDir, blackBox, generation });
   closing.add(() => store.close());
   if (objects !== undefined) await confirmByStore(store, objects, atStart.whyUnread);
   prepareForWrites(store, standIn);
@@ -115,9 +116,8 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   closing.add(() => watch?.close());
   if (watch !== undefined) keepFleetMark(dataDir.databasePath, watch, log);
   time.run({ driver, dataDir, objects, credentials: () => watch?.credentials, onFatal });
-  const metrics = openMetrics({ store, driver, role: tier.role, version, watch });
-  metrics.watchDisk(join(dataDir.path, "state.db"));
-  const schemas = new SchemaWatch(store, log, config.schema?.paths);
+  const metrics = openMetrics({ store, driver, dataDir, role: tier.role, version, watch });
+  const schemas = new SchemaWatch(store, log, schemaFiles);
   actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
   const location = agentStore?.location;
   const service = startCheckpoints({ ...options, ...atStart, objects, location, watch, store, driver, dataDir, log });
@@ -128,15 +128,15 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   agentStore?.watch.start(() => 1 + driver.members().filter(({ state }) => state === "alive").length);
   const findings = watchFindings(config, driver, service, log, agentStore);
   const listeners = new Listeners({ config, guard: access.guard, security: watch, metrics, log, closing });
-  watchParts({ findings, access, listeners, security: watch, time }, schemas);
+  watchParts({ findings, access, listeners, security: watch, time, metrics }, schemas);
   watchDisk({ dataDir, store, findings, closing }, onFatal);
   closing.add(() => findings.close());
-  metrics.watchFindings(ALERTED_SEVERITIES, () => findings.found);
   return {
     config,
     log,
     dataDir,
     store,
+    schemaFiles,
     driver,
     readers,
     userWrites: openUserWrites({ config, dataDir, closing, driver }),
@@ -216,7 +216,8 @@ function watchParts(
     listeners,
     security,
     time,
-  }: Pick<DaemonParts, "findings" | "access" | "listeners" | "security" | "time">,
+    metrics,
+  }: Pick<DaemonParts, "findings" | "access" | "listeners" | "security" | "time" | "metrics">,
   schemas: SchemaWatch,
 ): void {
   findings.watch("open-api", () => access.fault);
@@ -225,9 +226,11 @@ function watchParts(
   findings.watch("expiring-authority", () => security?.authorityWarning);
   findings.watch("expiring-tokens", () => access.endings.fault("token", "join token"));
   findings.watch("expiring-clients", () => access.endings.fault("certificate"));
-  findings.watch("schema-file", () => schemas.fileFault());
+  findings.watch("schema-file", () => schemas.faults().differs);
+  findings.watch("conflicting-schema", () => schemas.faults().conflicts);
   findings.watch("wrong-clock", () => time.faultText("wrong", "disputed"));
   findings.watch("unconfirmed-clock", () => time.faultText("unconfirmed"));
+  metrics.watchFindings(ALERTED_SEVERITIES, () => findings.found);
 }
 
 export function openReaders(
@@ -285,13 +288,14 @@ function actOnEvents(parts: {
 }
 
 function openMetrics(parts: {
+  readonly dataDir: DataDir;
   readonly store: SqliteStore;
   readonly driver: AgentDriver;
   readonly role: Tier["role"];
   readonly version: string;
   readonly watch: ReturnType<typeof watchSecurity> | undefined;
 }): AgentMetrics {
-  const { store, driver, role, version, watch } = parts;
+  const { store, driver, dataDir, role, version, watch } = parts;
   const startedMs = systemNow().monotonicMs;
   const metrics = new AgentMetrics({
     upMs: () => systemNow().monotonicMs - startedMs,
@@ -304,18 +308,19 @@ function openMetrics(parts: {
     ...(watch === undefined ? {} : { security: watch }),
   });
   driver.observe((input, effects) => metrics.observe(input, effects));
+  metrics.watchDisk(join(dataDir.path, "state.db"));
   return metrics;
 }
 
 function openStore(parts: {
   readonly config: DaemonConfig;
-  readonly tier: Tier;
+  readonly schemaFiles: SchemaFiles;
   readonly dataDir: DataDir;
   readonly blackBox: BlackBox;
   /** For a new database. */
   readonly generation: number;
 }): SqliteStore {
-  const { config, tier, dataDir, blackBox, generation } = parts;
+  const { config, schemaFiles, dataDir, blackBox, generation } = parts;
   return new SqliteStore({
     path: dataDir.databasePath,
     cluster: { name: config.cluster.name, generation },
@@ -323,7 +328,7 @@ function openStore(parts: {
     worker: config.worker ?? dataDir.identity.nodeId,
     newDbId,
     place: `${config.gossip.advertise ?? config.gossip.address} ${dataDir.inode}`,
-    schemaSql: withoutDroppedIndexes(tier.schemaSql),
+    schemaSql: () => schemaFiles.read(),
     walAutocheckpointPages: 0,
     onRow: (table, key) => blackBox.noteRow(table, key),
   });

@@ -320,6 +320,7 @@ export class Daemon {
         return bucketsOf === undefined ? report : { ...report, buckets: store.bucketDigests(bucketsOf) };
       },
       schema: () => store.schemas.current(),
+      schemaFiles: () => this.#parts.schemaFiles.now(),
       planSchema: (sql, ignored) => readers.plan({ sql: withoutDroppedIndexes(sql), ignored, author: this.nodeId }),
       planDrop: (names) => store.schemas.drop(names),
       enlisted: () => {

@@ -29,7 +29,6 @@ const OTHERS = 0o007;
 const CONFIG_CODES = new Set([
   "config-invalid",
   "schema-invalid",
-  "schema-destructive",
   "port-in-use",
   "data-dir-foreign",
   "data-dir-in-use",

@@ -11,13 +11,15 @@ const NAMED_MAX = 5;
 
 const OF_BACKUP = ["refused-checkpoint", "waiting-changes", "old-checkpoint"] as const;
 /** By cause, what it causes in its own cluster. The deepest cause stands first. */
-const EFFECTS: readonly (readonly [FindingName, readonly FindingName[]])[] = [
+type Effects = readonly (readonly [FindingName, readonly FindingName[]])[];
+const STORE_EFFECTS: Effects = [
   ["unreadable-store", ["failing-checkpoints", ...OF_BACKUP]],
   ["foreign-store", OF_BACKUP],
   ["failing-checkpoints", OF_BACKUP],
   ["refused-checkpoint", OF_BACKUP],
   ["waiting-changes", ["old-checkpoint"]],
 ];
+const EFFECTS: Effects = [...STORE_EFFECTS, ["conflicting-schema", ["schema-file"]]];
 const OF_LOSS: readonly string[] = ["silent-agent", "silent-region", "uncounted-apps"] satisfies FindingName[];
 /** Agents of other clusters report these about a lost region, and name it. */
 const OF_LOST_REGION: readonly string[] = ["lost-region", "partial-catalog"] satisfies FindingName[];
@@ -45,7 +47,7 @@ export function byCause(findings: readonly Finding[], clusters: readonly string[
 /** Whether the finding says that the backup is behind, or cannot be used. */
 export function isOfBackup(name: string): boolean {
   const others: readonly FindingName[] = ["separate-store", "unrestorable-backup", "waiting-agents"];
-  return [...EFFECTS.map(([cause]) => cause), ...OF_BACKUP, ...others].some((it) => it === name);
+  return [...STORE_EFFECTS.map(([cause]) => cause), ...OF_BACKUP, ...others].some((it) => it === name);
 }
 
 export function rankOf({ severity }: Pick<Finding, "severity">): number {

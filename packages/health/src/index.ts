@@ -12,4 +12,4 @@ export { causeText, judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
 export { isSupported } from "./releases.js";
 export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
-export { ago, backlogText, count, duration, number } from "./words.js";
+export { ago, backlogText, count, duration, number, someOf } from "./words.js";

@@ -7,6 +7,7 @@ export { defaultRouterConfig, type RouterConfig } from "./config.js";
 export { defaultAdmissionConfig, Admission, type Publication, type Refusal } from "./admission/admission.js";
 export {
   heartbeatWrite,
+  INDEX_TABLES,
   lastHeartbeat,
   placementWrites,
   type PublishedRow,

@@ -16,6 +16,7 @@ import { Database } from "@patina/sqlite";
 import { NO_DB, NOBODY } from "./adopt-image.js";
 import { type ImageFacts, readFacts } from "./files/image.js";
 import { beatenDeletions, lowerStamps } from "./files/lower-stamps.js";
+import { refusalOfTrial } from "./migration/trial.js";
 import { decodeKey } from "./rows/row-codec.js";
 import { SqliteStore } from "./sqlite-store.js";
 import { defaultStoreLimits } from "./sqlite/limits.js";
@@ -26,6 +27,8 @@ import { ORDER_RECORDS } from "./records/cluster-records.js";
 import type { Fate } from "./records/kind.js";
 import { recordKindOf } from "./records/registry.js";
 import { ORDERS } from "./tables/orders.js";
+import { parseSchema } from "./tables/schema.js";
+import { schemaHistory } from "./tables/schema-history.js";
 import { TOKENS } from "./tables/tokens.js";
 import { deletionOf } from "./workers/worker-rows.js";
 
@@ -39,10 +42,13 @@ export interface Editor {
   readonly wallMs: number;
 }
 
-function withStore<T>(path: string, work: (store: SqliteStore) => T, node = NOBODY): T {
+export function openImage(path: string, node = NOBODY): SqliteStore {
   const { cluster: name, generation, schema } = reading(path, readFacts);
-  const cluster = { name, generation };
-  const store = new SqliteStore({ path, cluster, node, newDbId: () => NO_DB, schemaSql: schema.sql });
+  return new SqliteStore({ path, cluster: { name, generation }, node, newDbId: () => NO_DB, schemaSql: schema.sql });
+}
+
+function withStore<T>(path: string, work: (store: SqliteStore) => T, node = NOBODY): T {
+  const store = openImage(path, node);
   try {
     const result = work(store);
     store.makeDurable();
@@ -61,14 +67,18 @@ function reading<T>(path: string, work: (db: Database) => T): T {
   }
 }
 
-/** A new database of the cluster `name`. */
-export function createImage(
-  path: string,
-  { name, schemaSql, rows }: { readonly name: string; readonly schemaSql: string; readonly rows: readonly RowWrite[] },
-  { node, wallMs }: Editor,
-): void {
-  new SqliteStore({ path, cluster: { name, generation: 1 }, node, newDbId: () => NO_DB, schemaSql }).close();
-  withStore(path, (store) => commit(store, wallMs, rows), node);
+/** An empty database of the cluster `name`. */
+export function createImage(path: string, name: string, schemaSql: string): void {
+  new SqliteStore({ path, cluster: { name, generation: 1 }, node: NOBODY, newDbId: () => NO_DB, schemaSql }).close();
+}
+
+export function hasAppliedSchema(path: string): boolean {
+  return reading(path, schemaHistory).length > 0;
+}
+
+/** Why the database's rows do not allow a schema that only adds to its own; undefined if they do. Changes nothing. */
+export function trySchema(path: string, sql: string): string | undefined {
+  return reading(path, (db) => refusalOfTrial(db, parseSchema(sql))?.message);
 }
 
 /** Counts the rows. */

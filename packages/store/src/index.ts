@@ -25,6 +25,7 @@ export {
   createImage,
   deletionsBeatenIn,
   describeImage,
+  hasAppliedSchema,
   mergeOrigins,
   mergeImages,
   prepareSuccession,
@@ -34,7 +35,9 @@ export {
   keepDroppedRows,
   revokeIn,
   type Succession,
+  trySchema,
 } from "./edit-image.js";
+export { copyTables, schemaAt, type Select, selectIn } from "./copy-tables.js";
 export type { CheckpointNote, CheckpointNotes } from "./tables/checkpoint-notes.js";
 export { DEFAULT_DELTA_LIMITS, type Delta, type DeltaLimits, readDelta, takeDelta } from "./files/delta.js";
 export { becomeImage, type ImageFacts, leastImageBytes, scrubImage, takeImage } from "./files/image.js";
@@ -86,6 +89,7 @@ export {
 export { ACCESS_RECORDS, type DetailsOf } from "./records/access-records.js";
 export { ORDER_RECORDS, TIME_MS_MAX } from "./records/cluster-records.js";
 export { recordKindOf } from "./records/registry.js";
+export { compareFiles, differenceText } from "./tables/schema-files.js";
 export type { SchemaPlan } from "./tables/schema-plan.js";
 export { SqliteStore } from "./sqlite-store.js";
 export type { StoreOptions } from "./store-options.js";

@@ -354,16 +354,10 @@ describe("the file", () => {
     expect(scrub(rawOf(wider))).toEqual([]);
   });
 
-  test("refuses another cluster's file and a destructive schema", () => {
+  test("refuses another cluster's file", () => {
     const dir = mkdtempSync(join(tmpdir(), "patina-store-"));
     node(1, { dir });
     expect(codeOf(() => node(1, { dir, cluster: "fra" }))).toBe("data-dir-foreign");
-    expect(codeOf(() => node(1, { dir, schemaSql: "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY)" }))).toBe(
-      "schema-destructive",
-    );
-    expect(codeOf(() => node(1, { dir, schemaSql: SCHEMA.replace("note TEXT", "note BLOB") }))).toBe(
-      "schema-destructive",
-    );
   });
 
   test("a scrub finds a row written around the engine", () => {

@@ -7,6 +7,7 @@
  * survive a power loss. Remote changes may be lost with the power, but then their holdings are lost too, and
  * anti-entropy fetches them again.
  */
+import { existsSync } from "node:fs";
 import {
   type ApplyOutcome,
   type Change,
@@ -62,7 +63,8 @@ import { Owners, ownershipIn } from "./owners/ownership.js";
 import { Quarantine, type QuarantineCursor, type QuarantinedChange } from "./log/quarantine.js";
 import { RecentChanges } from "./log/recent-changes.js";
 import { Repairs } from "./repair.js";
-import { parseSchema } from "./tables/schema.js";
+import { parseSchema, type Schema } from "./tables/schema.js";
+import { assertUsable } from "./tables/schema-plan.js";
 import { readDrops, SCHEMAS_TABLE } from "./tables/schema-history.js";
 import { Schemas } from "./migration/schemas.js";
 import type { SnapshotPiece } from "./log/snapshot.js";
@@ -105,12 +107,14 @@ export class SqliteStore {
   #flushedMark: number | undefined;
 
   /**
-   * Opens or creates the file. Throws `data-dir-foreign` for another cluster's file, `schema-invalid` or
-   * `schema-destructive` for a schema that the file cannot take, and `store-failed` if SQLite cannot open it.
+   * Opens or creates the file. Throws `data-dir-foreign` for another cluster's file, `schema-invalid` for a new file
+   * with an invalid schema, and `store-failed` if SQLite cannot open it.
    */
   constructor(options: StoreOptions) {
     const limits = options.limits ?? defaultStoreLimits;
-    const shipped = parseSchema(options.schemaSql);
+    const { schemaSql } = options;
+    const readFiles = (): Schema => parseSchema(typeof schemaSql === "string" ? schemaSql : schemaSql());
+    if (!existsSync(options.path)) assertUsable(readFiles()); // An empty file would keep the next start from restoring.
     const [sql, plain] = openBoth(options.path, limits, options.walAutocheckpointPages ?? 1000);
     this.#sql = sql;
     this.#plain = plain;
@@ -122,7 +126,7 @@ export class SqliteStore {
       const unknownData = { columns: new UnknownColumns(sql), rows: new UnknownRows(sql) };
       const before = readMeta(sql, "schema");
       const adoption = new Adoption(sql, unknownData);
-      const schema = adoption.open(shipped);
+      const schema = adoption.open(readFiles);
       const db = adoptDbId(sql, options.node, options.newDbId);
       this.#newDbId = options.newDbId;
       const self = originId(options.node, db);

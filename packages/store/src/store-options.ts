@@ -13,7 +13,8 @@ export interface StoreOptions {
   readonly newDbId: () => DbId;
   /** Any text that differs between a database and its copies, and seldom between two starts of one database. */
   readonly place?: string;
-  readonly schemaSql: string;
+  /** The schema files' text, or a function that reads it. Only a new database fails to open if it is unreadable or invalid. */
+  readonly schemaSql: string | (() => string);
   readonly limits?: StoreLimits;
   /**
    * Pages in the write-ahead log at which a commit also checkpoints it; 0 leaves that to `checkpointWal` in another

@@ -14,13 +14,29 @@ export function intentOf(plan: RestorePlan, fleet: Fleet): string[] {
     restart.push(
       `restart ${counted(silent.length, "agent")} that this host cannot reach and that may RUN, and take back later writes there`,
     );
-  if (checkpoint === null) return [`discard the index, and build it from the regions`, ...restart];
+  const schemas = (plan.schemaFiles ?? []).map(({ severity, agents, text }) => `${severity} for ${agents}: ${text}`);
+  if (checkpoint === null)
+    return [`discard the index, and build it from the regions`, ...ownTablesText(plan), ...restart, ...schemas];
   return [
     `reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`,
     ...restart,
     ...(running.length === 0 ? [] : [takenBackText(countsText(changed))]),
     `leave these rows: ${countsText(rows)}`,
     ...(damaged.length === 0 ? [] : [`give up ${counted(damaged.length, "damaged checkpoint")}`]),
+    ...schemas,
+  ];
+}
+
+/** Nothing for the plan of an interrupted run of 0.4.0. */
+function ownTablesText({ ownTables }: RestorePlan): string[] {
+  if (ownTables === undefined) return [];
+  const { kept, lost, damage } = ownTables;
+  return [
+    Object.keys(kept).length === 0
+      ? "keep no table of your own: no router that answers and no intact checkpoint has a copy of one"
+      : `keep your own tables, with these rows: ${countsText(kept)}`,
+    ...(lost.length === 0 ? [] : [`LOSE your tables ${lost.join(", ")}: no copy of them is left`]),
+    ...(damage === undefined ? [] : [`give up any of your rows that only a damaged checkpoint has: ${damage}`]),
   ];
 }
 
@@ -73,9 +89,14 @@ export function rollbackPlanText(plan: RestoredCluster, verb: "will be" | "was" 
   if (plan.resumed === "followed") return followedText(plan);
   const { cluster, checkpoint, takenAt, changed } = plan;
   if (checkpoint === null)
-    return `${cluster} begins empty, apart from its tokens and the apps that the regions have now\n`;
+    return `${cluster} begins with the apps that the regions have now, and keeps its tokens${keptText(plan)}\n`;
   const table = renderTable(["table", "rows that change, at least"], Object.entries(changed));
   return `${cluster} ${verb} reset to ${checkpoint}, taken ${takenAt ?? ""}, and keeps its tokens\n${remarks(plan)}${table}`;
+}
+
+function keptText({ ownTables }: RestorePlan): string {
+  const rows = countsText(ownTables?.kept ?? {});
+  return rows === NO_ROWS ? "" : ` and your own rows: ${rows}`;
 }
 
 export function rolledBackText(result: RestoredCluster, took: string): string {

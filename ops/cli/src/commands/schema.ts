@@ -4,11 +4,11 @@ import { AppError, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { agentsOf, entranceOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/operator";
 import { readSqlFiles } from "@patina/system";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { recorded } from "../operations/operation.js";
-import { note, print, renderTable } from "../output.js";
+import { note, print, printText, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { addSchemaTypes, printTypes } from "./schema-types.js";
 
@@ -17,6 +17,7 @@ const COMPARE_WITHIN_MS = 2000;
 
 interface SchemaFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly types?: boolean;
+  readonly sql?: boolean;
   readonly region?: string;
   readonly global?: boolean;
   readonly ignore?: string;
@@ -36,6 +37,7 @@ export function addSchema(program: Command): void {
   addSchemaTypes(schema);
   withTarget(schema.command("show").description("show the schema, and the version each agent has"))
     .option("--types", "print a region's tables as a TypeScript type instead")
+    .addOption(new Option("--sql", "print only the schema's SQL, as a schema file has it").conflicts("types"))
     .action(show);
   withTarget(
     schema.command("plan", { hidden: true }).description("show what schema files would change").argument("<files...>"),
@@ -105,6 +107,7 @@ async function show(options: SchemaFlags): Promise<void> {
   const { name, agents } = targetOf(await fleetOf(options), options);
   if (options.types === true) return printTypes(await findAgent(agents, name));
   const document = await (await findAgent(agents, name)).call(API.getSchema);
+  if (options.sql === true) return printText(`${document.sql.trim()}\n`);
   const adopted = await adoptions(agents);
   print(options.output, { cluster: name, ...document, agents: adopted }, () => {
     const rows = adopted.map(({ agent, version, hash }) => [agent, version, hash?.slice(0, 16)]);

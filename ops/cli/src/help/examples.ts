@@ -48,6 +48,7 @@ patina exec --region iad "INSERT INTO machines (id, app, state) VALUES ('m-1', '
 patina import machines machines.csv --region iad
 kubectl get pods -o json | patina import machines --region iad --map role=metadata.labels.tier
 patina schema show --region iad
+patina schema show --sql --region iad > schema.sql
 patina schema show --types --region iad > schema.ts
 patina schema apply schema.sql --region iad --dry-run
 patina schema apply schema.sql --region iad

@@ -8,7 +8,7 @@ import type { AgentPort, SchemaPlan } from "../ports.js";
 import { serve } from "../serve.js";
 
 export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
-  serve(app, API.getSchema, () => agent.schema());
+  serve(app, API.getSchema, () => ({ ...agent.schema(), files: agent.schemaFiles() }));
   serve(app, API.applySchema, async (c) => {
     const { sql, ignore } = await bodyOf(c, API.applySchema);
     const { plan, version, write } = await agent.planSchema(sql, ignore);

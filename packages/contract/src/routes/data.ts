@@ -216,6 +216,12 @@ export const dataRoutes = declare({
         hash: z.string(),
         sql: z.string(),
         history: z.array(z.object({ version: z.int(), sql: z.string(), author: z.string(), dropped: strings() })),
+        files: z
+          .object({ paths: strings(), sql: z.string().optional(), error: z.string().optional() })
+          .optional()
+          .describe(
+            "This agent's schema files as they are now, or why they cannot be read. Without `paths`, `sql` is the built-in schema. Agents of 0.4.0 leave this out.",
+          ),
       }),
     ),
   },

@@ -2,27 +2,27 @@
  * Logs each new schema, and warns when another agent applied a different schema under the same version, or when the configured schema
  * files say something else than the schema in use.
  */
-import { type ChangedRow, messageOf, originNode } from "@patina/base";
-import { type SchemaVersion, SCHEMAS_TABLE_NAME, type SqliteStore, tokenize } from "@patina/store";
+import { type ChangedRow, originNode } from "@patina/base";
+import { type SchemaVersion, SCHEMAS_TABLE_NAME, type SqliteStore } from "@patina/store";
 import { systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
-import { withoutDroppedIndexes } from "./dropped-indexes.js";
-import { readSchema } from "../program.js";
+import { type FileFaults, fileFaults } from "./file-faults.js";
+import type { SchemaFiles } from "./schema-files.js";
 
 const READ_FILES_EVERY_MS = 2500;
 
 export class SchemaWatch {
   readonly #store: SqliteStore;
   readonly #log: Logger;
-  readonly #paths: readonly string[] | undefined;
+  readonly #files: SchemaFiles;
   #readMs = -Infinity;
-  /** The text of the files when they were last compared with the schema in use. */
+  /** What was last compared with the schema in use. */
   #compared: string | undefined;
-  #fault: string | undefined;
+  #faults: FileFaults = {};
   #latest: SchemaVersion | undefined;
 
-  constructor(store: SqliteStore, log: Logger, paths: readonly string[] | undefined) {
-    this.#paths = paths;
+  constructor(store: SqliteStore, log: Logger, files: SchemaFiles) {
+    this.#files = files;
     this.#store = store;
     this.#log = log;
     this.#latest = store.schemas.current().history[0];
@@ -46,38 +46,19 @@ export class SchemaWatch {
     this.#log.info({ version: this.#latest?.version, by: this.#latest?.author, hash }, "schema adopted");
   }
 
-  /** In words; undefined while the files describe the schema in use. */
-  fileFault(): string | undefined {
+  /** Empty while the files describe the schema in use. */
+  faults(): FileFaults {
     const { monotonicMs } = systemNow();
-    if (this.#paths === undefined || monotonicMs - this.#readMs < READ_FILES_EVERY_MS) return this.#fault;
+    if (monotonicMs - this.#readMs < READ_FILES_EVERY_MS) return this.#faults;
     this.#readMs = monotonicMs;
-    try {
-      const text = readSchema(this.#paths);
-      if (text !== this.#compared) this.#fault = this.#compare(withoutDroppedIndexes(text), this.#paths);
-      this.#compared = text;
-    } catch (thrown) {
-      this.#compared = undefined;
-      this.#fault = `the schema files would keep this agent from starting again: ${messageOf(thrown)}`;
+    const { cluster, schemas } = this.#store;
+    const version = this.#latest?.version;
+    const [files, unplaced] = [this.#files.now(), version === undefined ? schemas.unplacedTables() : []];
+    const compared = JSON.stringify([files, unplaced]);
+    if (compared !== this.#compared) {
+      const inUse = { cluster: cluster.name, sql: schemas.sql, version, refused: schemas.refusedFiles, unplaced };
+      [this.#faults, this.#compared] = [fileFaults(files, inUse), compared];
     }
-    return this.#fault;
+    return this.#faults;
   }
-
-  #compare(text: string, paths: readonly string[]): string | undefined {
-    const { sql } = this.#store.schemas.current();
-    if (text === sql || meaningOf(text) === meaningOf(sql)) return undefined;
-    const inUse =
-      this.#latest === undefined
-        ? "what this agent read at its start"
-        : `version ${this.#latest.version} of the cluster's schema`;
-    return `the schema in ${paths.join(", ")} is not in use, since it differs from ${inUse}: apply it with \`patina schema apply\`, or update it from \`patina schema show\``;
-  }
-}
-
-/** The same for texts that differ only in layout, the order of statements, and comments other than annotations. */
-function meaningOf(sql: string): string {
-  const words = tokenize(sql).map(({ text, kind, value }) =>
-    text === ";" ? "\0" : ` ${kind === "word" ? value : text}`,
-  );
-  const annotations = [...sql.matchAll(/^[ \t]*--\s*(@\w+)\s+(\S+)/gm)].map(([, name, column]) => `${name} ${column}`);
-  return [...words.join("").split("\0"), ...annotations].sort().join("");
 }

@@ -11,7 +11,6 @@ import { expect, vi } from "vitest";
 import { agentConfigSchema, type DaemonConfig } from "../config/config.js";
 import type * as Built from "../daemon.js";
 import { type Feature, sectionsOf } from "../feature.js";
-import { readSchema } from "../program.js";
 
 /** The built file, since it starts threads and processes from built files. */
 const { Daemon } = (await import(new URL("../../dist/daemon.js", import.meta.url).href)) as typeof Built;
@@ -89,7 +88,7 @@ export class WholeAgent {
 }
 
 async function run(config: DaemonConfig, feature: Wanted["feature"], isBehind = false): Promise<Built.Daemon> {
-  const tier = { role: "regional", schemaSql: readSchema(config.schema?.paths ?? []) } as const;
+  const tier = { role: "regional", schemaSql: "" } as const;
   const daemon = await Daemon.start({ config, tier, version: "test", onFatal: ({ message }) => expect.fail(message) });
   await daemon.serve({ daemon, routes: new Hono() }, feature ? [feature] : []);
   if (!isBehind) await eventually(() => expect(daemon.hasSynced).toBe(true));

@@ -10,6 +10,9 @@ import type { PlacementClass } from "../fib.js";
 import type { Location } from "../near.js";
 import type { KnownRegion } from "./admission.js";
 
+/** The tables of the index, which only publications write. Any other table of the global tier is a user's. */
+export const INDEX_TABLES: readonly string[] = ["placements", "regions"];
+
 export interface PublishedRow {
   readonly app: string;
   /** Undefined removes the row. */

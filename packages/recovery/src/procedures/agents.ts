@@ -13,7 +13,8 @@ import {
   mapLimited,
   outOfReach,
 } from "@patina/operator";
-import { MEMBERS_TABLE_NAME, ORDERS, TOKENS } from "@patina/store";
+import { INDEX_TABLES } from "@patina/placement";
+import { MEMBERS_TABLE_NAME, ORDERS, SCHEMAS_TABLE_NAME, TOKENS } from "@patina/store";
 import { systemNow } from "@patina/system";
 import { quarantineOf, refuseLocalData } from "./local-agents.js";
 import type { RestoreCluster, RestoredAgent, RestorePlan } from "./request.js";
@@ -26,6 +27,8 @@ export interface AskedAgent extends FleetAgent {
   readonly lastingDigest: string;
   /** The same for tokens, revocations and drains alone. */
   readonly ordersDigest: string;
+  /** The same for the applied schema and all tables outside the global index. */
+  readonly ownDigest: string;
 }
 
 const ANSWER_WITHIN_MS = 5000;
@@ -54,11 +57,19 @@ async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefi
       generation: cluster.generation,
       lastingDigest: [ordersDigest, tables[MEMBERS_TABLE_NAME]].join(),
       ordersDigest,
+      ownDigest: Object.entries(tables)
+        .flatMap(([table, digest]) => (isOwn(table) ? `${table} ${digest}` : []))
+        .sort()
+        .join(),
     };
   } catch (thrown) {
     if (isUnreachable(thrown)) return undefined;
     throw thrown;
   }
+}
+
+function isOwn(table: string): boolean {
+  return table === SCHEMAS_TABLE_NAME || !(table.startsWith("_patina_") || INDEX_TABLES.includes(table));
 }
 
 /** The nodes that run. Through a tunnel, only the agent behind it can tell that of the others. */
@@ -117,7 +128,7 @@ export async function refuseUnfit(restore: RestoreCluster, running: readonly Ask
 
 const NAMED_MAX = 5;
 
-function namesOf(agents: readonly FleetAgent[]): string {
+export function namesOf(agents: readonly FleetAgent[]): string {
   const more = agents.length > NAMED_MAX ? ` and ${agents.length - NAMED_MAX} more` : "";
   return (
     agents

@@ -1,10 +1,8 @@
 /** Builds the global index from what the regions say now. An index that started empty would hide running apps until they publish again. */
 import { appNameProblem, messageOf, type RowWrite } from "@patina/base";
 import { API } from "@patina/contract";
-import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
+import { agentsOf, findRegionAgent, findRouter, type Fleet, mapLimited } from "@patina/operator";
 import { heartbeatWrite, placementWrites } from "@patina/placement";
-import { createImage } from "@patina/store";
-import { newNodeId } from "@patina/system";
 import type { RestoreCluster } from "./request.js";
 import { type KnownRegion, regionsAt } from "./routers.js";
 
@@ -15,10 +13,8 @@ const APIS_MAX = 8;
 const EARLIEST = 1n;
 
 /** A region that does not answer stays listed without apps, and publishes them when it returns. */
-export async function createFreshIndex(path: string, { fleet, say }: RestoreCluster, wallMs: number): Promise<void> {
-  const router = await findRouter(fleet);
-  const known = await regionsAt(router);
-  const { sql } = await router.call(API.getSchema);
+export async function freshIndex({ fleet, say }: RestoreCluster, wallMs: number): Promise<RowWrite[]> {
+  const known = await regionsAt(await findRouter(fleet));
   const rows = await mapLimited(Object.keys(fleet.regions), async (region) =>
     rowsOf(fleet, region, wallMs).catch((thrown: unknown) => {
       say(`the index lacks the apps of ${region} until it publishes again: ${messageOf(thrown)}`);
@@ -26,7 +22,7 @@ export async function createFreshIndex(path: string, { fleet, say }: RestoreClus
       return last === undefined ? [] : [silentRegion(fleet, last, wallMs)];
     }),
   );
-  createImage(path, { name: GLOBAL_CLUSTER, schemaSql: sql, rows: rows.flat() }, { node: newNodeId(), wallMs });
+  return rows.flat();
 }
 
 /** Commands find a region through this row. The old index may be wrong, so its generation is not kept: too high a one would lock the region out. */

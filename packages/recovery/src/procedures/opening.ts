@@ -7,10 +7,8 @@ import { join } from "node:path";
 import { AppError, originNode, type RowWrite } from "@patina/base";
 import {
   type Chain,
-  ChainSearch,
   type Damaged,
   DATABASE_FILE,
-  includes,
   isUnreadable,
   type Manifest,
   manifestHoldings,
@@ -20,7 +18,7 @@ import {
   takeCheckpoint,
 } from "@patina/checkpoint";
 import { mapLimited } from "@patina/operator";
-import { becomeImage, createImage, eventEndRow, eventStartRow, prepareSuccession, takeDelta } from "@patina/store";
+import { becomeImage, eventEndRow, eventStartRow, prepareSuccession, restampImage, takeDelta } from "@patina/store";
 import { newNodeId } from "@patina/system";
 import { tipOf } from "../restoring/guarded-search.js";
 import { withRestoredState } from "../restoring/restore-aside.js";
@@ -28,13 +26,15 @@ import { keyOfGeneration } from "../restoring/restore-event.js";
 import { factsOfCheckpoint } from "../taking/facts.js";
 import { type AskedAgent, runningNodes } from "./agents.js";
 import { readOnly, testRestorePrefix } from "./checkpoint-store.js";
-import { createFreshIndex } from "./fresh-index.js";
+import { freshIndex } from "./fresh-index.js";
+import { createWithOwnTables } from "./own-tables.js";
 import { bringToPresent, presentMs } from "./present-stamps.js";
-import type { RestoreCluster } from "./request.js";
+import type { OwnTables, RestoreCluster } from "./request.js";
 import {
   presentEvents,
   presentOrders,
-  revokedHostsAt,
+  revokedHostsOf,
+  tipsBeyond,
   type TokenWitness,
   validTokens,
   witnessAt,
@@ -50,6 +50,8 @@ interface Data {
   readonly refused: readonly string[];
   /** Stamps from the future were lowered. */
   readonly isRestamped: boolean;
+  /** Only for a rebuilt index. */
+  readonly ownTables?: OwnTables;
 }
 
 export interface Opening extends Data {
@@ -117,8 +119,7 @@ async function withData<T>(
         hint: "Nothing was changed. Name an earlier checkpoint by its id.",
       });
     };
-    const distinct = new Map(running.map(({ lastingDigest, api }) => [lastingDigest, api]));
-    const revoked = (await mapLimited([...distinct.values()], async (api) => revokedHostsAt(api, cluster))).flat();
+    const revoked = await revokedHostsOf(running, cluster);
     const wanted = { objects, cluster, which, prefix, revoked, say };
     return withRestoredState({ ...wanted, onDamaged, onProgress: (at) => onProgress(cluster, at) }, async (state) =>
       use({ ...state, isRestamped: await bringToPresent(wanted, state, await presentMs(own)) }),
@@ -127,11 +128,10 @@ async function withData<T>(
   const dir = await mkdtemp(prefix);
   try {
     const database = join(dir, DATABASE_FILE);
-    const wallMs = Math.floor(await own.now());
-    if (restore.isDryRun === true)
-      createImage(database, { name: cluster, schemaSql: "", rows: [] }, { node: newNodeId(), wallMs });
-    else await createFreshIndex(database, restore, wallMs);
-    return await use({ database, branches: [], damaged: [], refused: [], isRestamped: false });
+    const ownTables = await createWithOwnTables(database, restore, own, running);
+    const index = restore.isDryRun === true ? [] : await freshIndex(restore, Math.floor(await own.now()));
+    restampImage(database, index, { node: newNodeId(), wallMs: await presentMs(own) });
+    return await use({ database, branches: [], damaged: [], refused: [], isRestamped: false, ownTables });
   } finally {
     await rm(dir, { recursive: true, force: true });
   }
@@ -153,8 +153,7 @@ async function tokenWitnesses(
   if (stored < newest || stored === 0) return witnesses;
   if (from === "latest" && source === undefined) return [...witnesses, ...witnessIn(restored)];
   try {
-    const branches = (await (await ChainSearch.from(objects, cluster, "latest")).next()) ?? [];
-    if (branches.every((chain) => witnesses.some((witness) => includes(witness, tipOf(chain))))) return witnesses;
+    if ((await tipsBeyond(objects, cluster, witnesses)).length === 0) return witnesses;
     const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix() };
     witnesses.push(...(await withRestoredState(latest, ({ database }) => witnessIn(database))));
   } catch (thrown) {

@@ -7,6 +7,7 @@ import { tipOf } from "../restoring/guarded-search.js";
 import type { AskedAgent } from "./agents.js";
 import type { Opening } from "./opening.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
+import { schemaNotes } from "./schema-files.js";
 import { countTokens } from "./tokens.js";
 
 const COUNTED_WITHIN_MS = 120_000;
@@ -15,11 +16,12 @@ const COUNTING_MAX = 4;
 
 export async function planOf(
   { cluster }: RestoreCluster,
-  { database, branches, damaged, refused, parent, atMs }: Opening,
+  { database, branches, damaged, refused, parent, atMs, ownTables }: Opening,
   running: readonly AskedAgent[],
   generation: number,
 ): Promise<RestorePlan> {
-  const { digest, tables } = describeImage(database);
+  const { digest, tables, schema } = describeImage(database);
+  const schemaFiles = await schemaNotes(database, schema.sql, running);
   const [checkpoint = null, ...merged] = branches.map((chain) => tipOf(chain).id);
   // The rows of an earlier restore's opening are as old as the checkpoint that it builds on.
   const taken = branches.map((chain) => chain.findLast((it) => it.generation !== OPENING) ?? tipOf(chain));
@@ -44,6 +46,8 @@ export async function planOf(
     tokens: countTokens(database),
     changed: parent === undefined ? {} : await changedRows(running, parent.id, rows),
     running: running.map(({ api }) => api),
+    ...(schemaFiles.length === 0 ? {} : { schemaFiles }),
+    ...(ownTables === undefined ? {} : { ownTables }),
   };
 }
 

@@ -34,6 +34,27 @@ export interface RestoreCluster {
 
 const counts = z.record(z.string(), z.number());
 
+/** What a rebuild of the index does with the users' own global tables. */
+const ownTablesSchema = z.object({
+  /** By table, its rows. */
+  kept: counts,
+  /** Tables that only a damaged checkpoint has. */
+  lost: z.array(z.string()),
+  /** Why a checkpoint with writes that the routers lack cannot be restored. */
+  damage: z.string().optional(),
+});
+
+export type OwnTables = z.infer<typeof ownTablesSchema>;
+
+/** How the schema files of some agents differ from the restored schema. `agents` names the first few. */
+const schemaNoteSchema = z.object({
+  agents: z.string(),
+  severity: z.enum(["problem", "warning", "note"]),
+  text: z.string(),
+});
+
+export type SchemaNote = z.infer<typeof schemaNoteSchema>;
+
 /** The state that the cluster gets. */
 export const planSchema = z.object({
   cluster: z.string(),
@@ -62,6 +83,10 @@ export const planSchema = z.object({
   changed: counts,
   /** The URLs of the agents that ran when they were asked. */
   running: z.array(z.string()),
+  /** Missing if the running agents' files all match. */
+  schemaFiles: z.array(schemaNoteSchema).optional(),
+  /** Only for a rebuilt index. */
+  ownTables: ownTablesSchema.optional(),
 });
 
 export type RestorePlan = z.infer<typeof planSchema>;

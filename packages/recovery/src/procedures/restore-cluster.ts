@@ -56,8 +56,9 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
 }
 
 /**
- * A revocation or a drain during the build or the countdown would be missing from the opening, so then it is built once more. `confirmed`
- * is the store as the first build has listed it, so that `latest` stays the checkpoint of the plan.
+ * A revocation or a drain during the build or the countdown would be missing from the opening, so then it is built once more. The same
+ * holds for the users' tables when the index is rebuilt. `confirmed` is the store as the first build has listed it, so that `latest`
+ * stays the checkpoint of the plan.
  */
 async function buildAndOpen(
   restore: RestoreCluster,
@@ -67,7 +68,9 @@ async function buildAndOpen(
   confirmed?: ObjectStore,
 ): Promise<RestorePlan> {
   const { fleet, cluster, say } = restore;
-  const known = new Set(running.map(({ ordersDigest }) => ordersDigest));
+  const isRebuild = restore.from === undefined;
+  const keptOf = ({ ordersDigest, ownDigest }: AskedAgent): string => ordersDigest + (isRebuild ? ownDigest : "");
+  const known = new Set(running.map(keptOf));
   let now = running;
   const listed = confirmed ?? listedOnce(objects, cluster);
   const plan = await withOpening(restore, listed, { running, generation }, async (opening) => {
@@ -76,7 +79,7 @@ async function buildAndOpen(
     if (confirmed === undefined) {
       await restore.confirm?.(planned);
       if (running.length > 0) now = await askAgents(fleet, cluster);
-      if (now.some(({ ordersDigest }) => !known.has(ordersDigest))) return undefined;
+      if (now.some((agent) => !known.has(keptOf(agent)))) return undefined;
     }
     say(`storing it in ${objects.url}`);
     const manifest = await storeOpening(objects, opening);
@@ -86,7 +89,7 @@ async function buildAndOpen(
     return planned;
   });
   if (plan !== undefined) return plan;
-  say("tokens or drains have changed meanwhile: building the new state again");
+  say(`${isRebuild ? "your tables, " : ""}tokens or drains have changed meanwhile: building the new state again`);
   return buildAndOpen(restore, objects, now, generation, listed);
 }
 

@@ -1,6 +1,8 @@
 /** Finds the tokens that are valid now, the drains and removals, and the events: they must not go back in time with the data. */
 import { PatinaClient } from "@patina/api/client";
 import { asAppError, Ranges, type RowWrite } from "@patina/base";
+import { ChainSearch, includes, type Manifest, type ObjectStore } from "@patina/checkpoint";
+import { mapLimited } from "@patina/operator";
 import {
   ACCESS_RECORDS,
   EVENT_ROWS,
@@ -12,6 +14,8 @@ import {
   TOKENS,
 } from "@patina/store";
 import { type RevokedHost, revokedHostsIn } from "../restoring/admission.js";
+import { tipOf } from "../restoring/guarded-search.js";
+import type { AskedAgent } from "./agents.js";
 
 interface TokenRow {
   readonly values: RowWrite["values"];
@@ -103,8 +107,24 @@ export async function witnessAt(api: string): Promise<TokenWitness[]> {
   }
 }
 
-/** The hosts of `cluster` that an agent knows to be revoked. Nothing in the same cases. */
-export async function revokedHostsAt(api: string, cluster: string): Promise<RevokedHost[]> {
+/** The newest checkpoints of the store's branches that no witness includes. Throws if they cannot be read. */
+export async function tipsBeyond(
+  objects: ObjectStore,
+  cluster: string,
+  witnesses: readonly TokenWitness[],
+): Promise<Manifest[]> {
+  const branches = (await (await ChainSearch.from(objects, cluster, "latest")).next()) ?? [];
+  return branches.map(tipOf).filter((tip) => !witnesses.some((witness) => includes(witness, tip)));
+}
+
+/** The hosts of `cluster` that any of these agents knows to be revoked. */
+export async function revokedHostsOf(running: readonly AskedAgent[], cluster: string): Promise<RevokedHost[]> {
+  const distinct = new Map(running.map(({ lastingDigest, api }) => [lastingDigest, api]));
+  return (await mapLimited([...distinct.values()], async (api) => revokedHostsAt(api, cluster))).flat();
+}
+
+/** Nothing in the same cases as `witnessAt`. */
+async function revokedHostsAt(api: string, cluster: string): Promise<RevokedHost[]> {
   const client = new PatinaClient(api);
   try {
     if ((await client.query(HAS_TOKENS)).rows.length === 0) return [];

@@ -134,7 +134,7 @@ async function selectOwn(
 }
 
 /** JSON cannot tell 1 from 1.0, or a large integer from text. So integers and text travel with a letter before them. */
-async function select(
+export async function select(
   client: PatinaClient,
   columns: readonly string[],
   from: string,

@@ -2,6 +2,9 @@
  * Adopts the cluster's schema, if this file can take it. SQLite may refuse what the engine's rules accept, sometimes
  * only because of existing rows: a CHECK fails, or a generated column cannot be added. So a schema is tried out before
  * it is applied. A member whose rows violate a schema that arrived keeps its own schema and reports the problem.
+ *
+ * Only a new database depends on the agent's schema files. Any other opens with its own schema if it cannot take them, because a
+ * restore may have supplied it, and no command can correct an agent that does not start.
  */
 import { AppError, messageOf } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -11,12 +14,21 @@ import { isFatal, transactionError } from "../sqlite/sqlite-error.js";
 import type { UnknownData } from "../rows/rows.js";
 import { migrate } from "./migrate.js";
 import { parseSchema, type Schema } from "../tables/schema.js";
-import { schemaHistory, schemaToOpen } from "../tables/schema-history.js";
+import { compareFiles } from "../tables/schema-files.js";
+import { schemaHistory } from "../tables/schema-history.js";
+import { assertUsable } from "../tables/schema-plan.js";
+import { isReserved } from "../sql/reserved.js";
+
+export interface RefusedFiles {
+  readonly sql: string;
+  readonly reason: string;
+}
 
 export class Adoption {
   readonly #db: Database;
   readonly #unknownData: UnknownData;
   #problem: AppError | undefined;
+  #refusedFiles: RefusedFiles | undefined;
 
   constructor(db: Database, unknownData: UnknownData) {
     this.#db = db;
@@ -28,13 +40,48 @@ export class Adoption {
     return this.#problem;
   }
 
+  /** Schema files that only add to the database's schema, but that its rows did not allow when it was opened. */
+  get refusedFiles(): RefusedFiles | undefined {
+    return this.#refusedFiles;
+  }
+
+  /** The users' tables that have rows or values for which the schema has no place. */
+  unplacedTables(): string[] {
+    const { rows, columns } = this.#unknownData;
+    const tables = new Set([...rows.tables(), ...columns.tables()]);
+    return [...tables].filter(
+      (table) => !isReserved(table) && (rows.hasAny(this.#db, table) || columns.hasAny(this.#db, table)),
+    );
+  }
+
   /**
-   * Adopts the cluster's schema, or keeps the file's own if that fails. Throws if the file has none, and for fatal
-   * errors.
+   * Adopts the cluster's schema or, until one is applied, the schema files. Keeps the database's own schema if that fails. Throws if
+   * the database has none, and for fatal errors.
    */
-  open(shipped: Schema): Schema {
-    const here = schemaHistory(this.#db).length === 0 ? undefined : readMeta(this.#db, "schema");
-    return this.#take(() => schemaToOpen(this.#db, shipped), here === undefined ? undefined : parseSchema(here));
+  open(readFiles: () => Schema): Schema {
+    const here = readMeta(this.#db, "schema");
+    const own = here === undefined ? undefined : parseSchema(here);
+    const [latest] = schemaHistory(this.#db);
+    if (latest !== undefined) return this.#take(() => parseSchema(latest.sql), own);
+    const first = own ?? readFiles();
+    if (own === undefined) assertUsable(first);
+    migrate(this.#db, first, this.#unknownData);
+    return own === undefined ? first : this.#extend(own, readFiles);
+  }
+
+  #extend(own: Schema, readFiles: () => Schema): Schema {
+    let files: Schema | undefined;
+    try {
+      files = readFiles();
+      if (files === own || !compareFiles(own, files).fits) return own;
+      migrate(this.#db, files, this.#unknownData);
+      return files;
+    } catch (thrown) {
+      const { code, message } = refusalOf(thrown);
+      if (isFatal(thrown) || code === "store-busy") throw thrown;
+      this.#refusedFiles = files && { sql: files.sql, reason: message };
+      return own;
+    }
   }
 
   /** Like `open`, after a new version has arrived in an open store. Make the engine anew afterwards. */

@@ -1,7 +1,7 @@
 /** The cluster's schema for callers of the store: its versions, and the writes that change it. */
 import type { AppError, NodeId, RowWrite, Write } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import type { Adoption } from "./adoption.js";
+import type { Adoption, RefusedFiles } from "./adoption.js";
 import { withRecords } from "./drop-records.js";
 import type { Eraser } from "./eraser.js";
 import { hiddenNames } from "../tables/hidden.js";
@@ -32,6 +32,16 @@ export class Schemas {
   /** Why this member has not adopted the latest version and keeps the one before; undefined if it has. */
   get unadopted(): AppError | undefined {
     return this.#parts.adoption.problem;
+  }
+
+  /** Schema files that only add to the database's schema, but that its rows did not allow when it was opened. */
+  get refusedFiles(): RefusedFiles | undefined {
+    return this.#parts.adoption.refusedFiles;
+  }
+
+  /** The users' tables that have rows or values for which the schema has no place. */
+  unplacedTables(): string[] {
+    return this.#parts.adoption.unplacedTables();
   }
 
   /** Whether dropped data is still being erased here. */

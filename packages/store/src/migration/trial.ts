@@ -37,14 +37,26 @@ export function planChange(db: Database, change: SchemaChange): PlannedSchema {
   const current = parseSchema(must(readMeta(db, "schema"), "a schema"));
   const history = schemaHistory(db);
   const { plan, next } = nextVersion(current, history, change);
-  if (next !== undefined) {
-    const wanted = parseSchema(next.sql);
-    const touched = [...touchedTables(current, wanted)];
-    for (let at = 0; at < touched.length; at += TABLES_PER_TRIAL) {
-      tryOut(db, new Map(touched.slice(at, at + TABLES_PER_TRIAL)), current, wanted);
-    }
-  }
+  if (next !== undefined) tryAll(db, current, parseSchema(next.sql));
   return { plan, version: next?.version ?? history[0]?.version ?? 0, write: next && schemaWrite(next) };
+}
+
+/** Why the rows do not allow a schema; undefined if they do. Throws `disk-full` without room for the copies. */
+export function refusalOfTrial(db: Database, wanted: Schema): AppError | undefined {
+  try {
+    tryAll(db, parseSchema(readMeta(db, "schema") ?? ""), wanted);
+    return undefined;
+  } catch (thrown) {
+    if (thrown instanceof AppError && thrown.code === "schema-invalid") return thrown;
+    throw thrown;
+  }
+}
+
+function tryAll(db: Database, current: Schema, wanted: Schema): void {
+  const touched = [...touchedTables(current, wanted)];
+  for (let at = 0; at < touched.length; at += TABLES_PER_TRIAL) {
+    tryOut(db, new Map(touched.slice(at, at + TABLES_PER_TRIAL)), current, wanted);
+  }
 }
 
 /**

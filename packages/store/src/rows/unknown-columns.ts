@@ -12,6 +12,7 @@ import { NAME_BYTES_MAX } from "../sqlite/limits.js";
 export type UnknownColumn = readonly [column: string, value: SqlValue];
 
 const READ = new SharedStatement("SELECT state FROM _patina_extras WHERE tbl = ? AND key = ?");
+const ANY = new SharedStatement("SELECT 1 FROM _patina_extras WHERE tbl = ? LIMIT 1");
 const PUT = new SharedStatement("INSERT OR REPLACE INTO _patina_extras VALUES (?, ?, ?)");
 const DROP = new SharedStatement("DELETE FROM _patina_extras WHERE tbl = ? AND key = ?");
 const ALL = new SharedStatement("SELECT key, state FROM _patina_extras WHERE tbl = ? ORDER BY key");
@@ -36,6 +37,15 @@ export class UnknownColumns {
       this.#tables.add(table);
       PUT.on(db).run(table, key, encodeColumns(unknownColumns));
     } else if (this.#tables.has(table)) DROP.on(db).run(table, key);
+  }
+
+  hasAny(db: Database, table: string): boolean {
+    return this.#tables.has(table) && ANY.on(db).get(table) !== undefined;
+  }
+
+  /** Names of tables that may have unknown columns. */
+  tables(): string[] {
+    return [...this.#tables].sort();
   }
 
   /** Every row of a table that has unknown columns. */

@@ -32,6 +32,7 @@ const ALL = new SharedStatement(`SELECT ${COLUMNS} FROM _patina_aside WHERE tbl 
 const PAGE = new SharedStatement(
   `SELECT ${COLUMNS} FROM _patina_aside WHERE tbl = ? AND key > ? AND hlc < ? ORDER BY key LIMIT ?`,
 );
+const ANY = new SharedStatement("SELECT 1 FROM _patina_aside WHERE tbl = ? LIMIT 1");
 const PUT = new SharedStatement("INSERT OR REPLACE INTO _patina_aside VALUES (?, ?, ?, ?, ?, ?, ?, ?)");
 const DROP = new SharedStatement("DELETE FROM _patina_aside WHERE tbl = ? AND key = ?");
 
@@ -75,6 +76,10 @@ export class UnknownRows {
       .safeIntegers(true)
       .all(table, after ?? Buffer.alloc(0), before ?? LAST, rowsMax) as Stored[];
     return rows.map((row) => ({ key: row.key, row: unknownRow(row) }));
+  }
+
+  hasAny(db: Database, table: string): boolean {
+    return this.#tables.has(table) && ANY.on(db).get(table) !== undefined;
   }
 
   /** Names of tables with unknown rows. */

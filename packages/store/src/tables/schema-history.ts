@@ -6,7 +6,7 @@ import { AppError, type Hlc, must, type NodeId, type RowWrite } from "@patina/ba
 import type { Database } from "@patina/sqlite";
 import { CLOCK_COLUMNS, readMeta, rowsTable } from "./layout.js";
 import { parseSchema, type Schema, type TableSchema } from "./schema.js";
-import { assertAdditive, assertUsable, isAnnotation, planSchema, type SchemaPlan } from "./schema-plan.js";
+import { assertAdditive, assertUsable, planSchema, type SchemaPlan } from "./schema-plan.js";
 import { assertChangeSize, assertSchemaSize } from "./schema-limits.js";
 import type { HiddenName } from "./hidden.js";
 import { quoteName } from "../sql/tokens.js";
@@ -160,22 +160,6 @@ function eventsIn(versions: readonly StoredVersion[]): Event[] {
 export function schemaWrite({ version, sql, author, dropped }: SchemaVersion): RowWrite {
   const values = { version: BigInt(version), sql, author, dropped: dropped.join(",") };
   return { table: SCHEMAS_TABLE.name, values, condition: { kind: "absent" } };
-}
-
-/**
- * The schema to open a file with: the cluster's if one was applied, otherwise the program's. Throws
- * `schema-destructive` if the program's schema does more than add to the file's.
- */
-export function schemaToOpen(db: Database, shipped: Schema): Schema {
-  const [latest] = schemaHistory(db);
-  if (latest !== undefined) return parseSchema(latest.sql);
-  const here = readMeta(db, "schema");
-  if (here === undefined) assertUsable(shipped);
-  else {
-    const plan = planSchema(parseSchema(here), shipped);
-    assertAdditive(plan, plan.removes.filter(isAnnotation)); // A program's own schema may drop comments, as in earlier releases.
-  }
-  return shipped;
 }
 
 /**

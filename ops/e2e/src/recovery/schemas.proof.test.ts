@@ -1,0 +1,132 @@
+/** Every way to restore with every kind of schema files, in both tiers, and the places where a rebuild finds the users' global tables. */
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { API } from "@patina/contract";
+import { buildRelease, type Fleet, hasRelease, type Host, outputOf, until } from "@patina/testkit";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { expectFinding } from "../testing/restores.js";
+import { KINDS, SchemaTable, unplannedExits, type Way } from "../testing/schema-table.js";
+
+const WAYS: readonly Way[] = ["empty disk", "restore", "rollback", "--source"];
+const REBUILD = ["region", "restore", "--global", "--from", "regions"];
+const DOMAINS = "CREATE TABLE domains (name TEXT NOT NULL PRIMARY KEY);";
+
+describe.each([
+  { cluster: "iad", hosts: { global: 1, iad: KINDS.length }, ways: WAYS },
+  { cluster: "global", hosts: { global: KINDS.length, iad: 1 }, ways: [...WAYS, "--from regions"] as const },
+])("the table of $cluster", { timeout: 300_000 }, ({ cluster, hosts, ways }) => {
+  let fleet: Fleet;
+  let table: SchemaTable;
+  beforeAll(async () => {
+    fleet = await startQuietFleet(hosts);
+    await fleet.machines.spread("web", 2, fleet.workers);
+    table = new SchemaTable(fleet, cluster, KINDS);
+    await table.setUp();
+  }, 300_000);
+  afterAll(async () => fleet.stop());
+
+  const expectRestored = async (way: Way): Promise<void> => {
+    await table.restore(way);
+    await untilConsistent(fleet, 60_000);
+    expect((await fleet.client("iad-1").query("SELECT count(*) FROM machines")).rows).toEqual([[2]]);
+  };
+
+  test("without a restore, edited files have the same effect", async () => {
+    await table.expectRunning();
+    expect(fleet.hosts(cluster).flatMap(({ failures }) => failures)).toEqual([]);
+  });
+
+  test.each(ways)("%s, with a schema from files", async (way) => expectRestored(way));
+
+  test("the agents start again, and the printed remedy ends the conflict", async () => {
+    await table.restart();
+    await table.untilStatus(7, "define notes.old differently");
+    if (cluster !== "global") await table.expectRemedy();
+    await table.apply();
+    await table.expectRunning();
+    if (cluster === "global") await table.untilStatus(0, "");
+    expect((await fleet.client(`${cluster}-1`).call(API.getSchema)).history).toHaveLength(1);
+  });
+
+  test.each(ways)("%s, with an applied schema", async (way) => expectRestored(way));
+});
+
+async function fleetWithDomains(release?: string): Promise<{ fleet: Fleet; router: Host }> {
+  const fleet = await startQuietFleet({ global: 1, iad: 1 });
+  onTestFinished(async () => fleet.stop());
+  const router = fleet.host("global-1");
+  if (release !== undefined) await router.downgrade(release);
+  const file = join(fleet.dir, "global.sql");
+  writeFileSync(file, (await router.client.call(API.getSchema)).sql + DOMAINS);
+  await outputOf(fleet.patina("schema", "apply", file, "--global"));
+  await router.client.request("/v1/transactions", { method: "POST", body: ["INSERT INTO domains VALUES ('a')"] });
+  return { fleet, router };
+}
+
+async function domainsAt({ client }: Host): Promise<unknown[]> {
+  return (await client.query("SELECT name FROM domains ORDER BY name")).rows.flat();
+}
+
+describe("a rebuilt index", { timeout: 300_000 }, () => {
+  test("takes tables that the routers have lost from the checkpoint, and its plan says when that is damaged", async () => {
+    const { fleet, router } = await fleetWithDomains();
+    await router.client.call(API.createCheckpoint);
+    await router.loseDisk();
+    await router.restart({ "checkpoint.bootstrap": false });
+    expect((await router.client.call(API.getSchema)).sql).not.toContain("domains");
+    await outputOf(fleet.patina(...REBUILD));
+    expect(await domainsAt(router)).toEqual(["a"]);
+
+    await router.client.call(API.createCheckpoint);
+    await router.loseDisk();
+    await router.start();
+    const chunks = join(fileURLToPath(fleet.checkpoints), "v1/global/img");
+    for (const name of readdirSync(chunks)) rmSync(join(chunks, name), { recursive: true });
+    const { status, stderr } = await fleet.patina(...REBUILD);
+    expect([status, stderr]).toEqual([0, expect.stringContaining("LOSE your tables domains: no copy of them is left")]);
+    await untilConsistent(fleet);
+  });
+
+  test.skipIf(!hasRelease("00e4f0f2"))("keeps the tables of a router of 0.4.0", async () => {
+    const { fleet, router } = await fleetWithDomains(buildRelease("00e4f0f2"));
+    await outputOf(fleet.patina(...REBUILD));
+    expect([await domainsAt(router), unplannedExits(router)]).toEqual([["a"], []]);
+  });
+
+  test.skipIf(!hasRelease("00e4f0f2"))("that 0.4.0 wrote without a table's rows opens, and they return", async () => {
+    const release = buildRelease("00e4f0f2");
+    const { fleet, router } = await fleetWithDomains(release);
+    const { id } = await router.client.call(API.createCheckpoint);
+    const command = [process.execPath, join(release, "ops/cli/bin/patina.js"), ...REBUILD] as const;
+    const earlier = router.startService("rebuild", command, fleet.env);
+    await until("the router of 0.4.0 cannot start", () => router.log().includes("schema-destructive"), 120_000);
+    await earlier.kill();
+
+    await router.upgrade();
+    expect(await domainsAt(router)).toEqual([]);
+    await expectFinding(router, "lack domains");
+    await outputOf(fleet.patina("region", "restore", "--global", "--from", id, "--replace"));
+    expect(await domainsAt(router)).toEqual(["a"]);
+  });
+});
+
+test.skipIf(!hasRelease("00e4f0f2"))(
+  "the plan names agents of 0.4.0 that would not start with the restored schema",
+  async () => {
+    const fleet = await startQuietFleet({ iad: 1 });
+    onTestFinished(async () => fleet.stop());
+    const host = fleet.host("iad-1");
+    const [file, { sql }] = [join(fleet.dir, "schema.sql"), await host.client.call(API.getSchema)];
+    writeFileSync(file, sql + DOMAINS);
+    host.configure({ "schema.paths": [file] });
+    await host.downgrade(buildRelease("00e4f0f2"));
+    const { id } = await host.client.call(API.createCheckpoint);
+    writeFileSync(file, sql);
+    await outputOf(fleet.patina("schema", "apply", file, "--region", "iad", "--ignore", "domains"));
+    const { stderr } = await fleet.patina("region", "rollback", "--region", "iad", "--to", id, "--dry-run");
+    expect(stderr).toContain("iad-1: agents of 0.4.0 or earlier will NOT START if their schema files lack domains");
+  },
+  120_000,
+);

@@ -1,0 +1,79 @@
+/** Decides what an agent reports when its schema files differ from the schema in use, and words the remedy. */
+import { remedyIn, shellWord, someOf } from "@patina/health";
+import { compareFiles, differenceText, parseSchema, tokenize } from "@patina/store";
+import type { FilesNow } from "./schema-files.js";
+
+const TABLES_NAMED_MAX = 8;
+/** With more names, the command is printed without `--ignore`. Its error then lists them. */
+const IGNORED_MAX = 16;
+
+export interface SchemaInUse {
+  readonly cluster: string;
+  readonly sql: string;
+  /** Undefined until a schema is applied. */
+  readonly version: number | undefined;
+  /** The files that the database's rows did not allow at this agent's start. */
+  readonly refused: { readonly sql: string; readonly reason: string } | undefined;
+  /** Tables with rows or values that this schema has no place for. */
+  readonly unplaced: readonly string[];
+}
+
+export interface FileFaults {
+  /** The warning `schema-file`. */
+  readonly differs?: string;
+  /** The problem `conflicting-schema`. It comes with the warning, since alerts select that one. */
+  readonly conflicts?: string;
+}
+
+export function fileFaults({ paths, sql, error }: FilesNow, inUse: SchemaInUse): FileFaults {
+  const { cluster, version, refused } = inUse;
+  const isBuiltIn = paths.length === 0;
+  if (isBuiltIn && version !== undefined) return {};
+  const files = isBuiltIn ? "Patina's built-in schema" : `the schema in ${paths.join(", ")}`;
+  if (sql === undefined) {
+    return {
+      differs: `${files} cannot be read, so this agent uses the schema of its database: ${error ?? ""}. Correct the files, since a new host cannot start with them`,
+    };
+  }
+  if (sql === inUse.sql || meaningOf(sql) === meaningOf(inUse.sql)) return unplacedFault(inUse);
+
+  const difference = compareFiles(parseSchema(inUse.sql), parseSchema(sql));
+  const other = version === undefined ? "this agent's database" : `version ${version} of the cluster's schema`;
+  const unused = `${files} is not in use, since it differs from ${other}`;
+  const details = differenceText(difference);
+  const cause = details === "" ? unused : `${unused}: its files ${details}`;
+  const show = remedyIn(cluster, "patina schema show CLUSTER --sql");
+  const apply = (what: string): string => remedyIn(cluster, `patina schema apply CLUSTER ${what}`);
+  const keep = isBuiltIn
+    ? `To keep the schema in use for the whole cluster, run \`${show} > schema.sql && ${apply("schema.sql")}\``
+    : `To keep the schema in use, replace the files with the output of \`${show}\``;
+  if (difference.conflicts.length > 0) return { differs: unused, conflicts: `${cause}. ${keep}` };
+  if (version === undefined && refused?.sql === sql) {
+    return { differs: unused, conflicts: `${cause}, but ${refused.reason}. ${keep}` };
+  }
+  if (isBuiltIn) return { differs: `${cause}. ${keep}` };
+  const { lacks } = difference;
+  const ignore = lacks.length === 0 || lacks.length > IGNORED_MAX ? [] : ["--ignore", lacks.join(",")];
+  const command = apply([...paths, ...ignore].map(shellWord).join(" "));
+  const hiding = lacks.length === 0 ? "" : " and hide what they lack";
+  return { differs: `${cause}. ${keep}. To use the files everywhere${hiding}, run \`${command}\`` };
+}
+
+/** A host that has copied its data from a peer has never seen the peer's schema, and only the data shows that its files lack something. */
+function unplacedFault({ cluster, version, unplaced }: SchemaInUse): FileFaults {
+  if (version !== undefined || unplaced.length === 0) return {};
+  const tables = someOf(unplaced.slice(0, TABLES_NAMED_MAX), unplaced.length);
+  const apply = remedyIn(cluster, "patina schema apply CLUSTER");
+  return {
+    differs: `other agents have written rows or columns of ${tables} that this agent's schema lacks. It keeps them, but cannot show them. Give this host their schema files and restart its agent, or pass those files to \`${apply}\``,
+  };
+}
+
+/** The same for texts that differ only in layout, the order of statements, and comments other than annotations. */
+function meaningOf(sql: string): string {
+  const words = tokenize(sql).map(({ text, kind, value }) =>
+    text === ";" ? "\0" : ` ${kind === "word" ? value : text}`,
+  );
+  const annotations = [...sql.matchAll(/^[ \t]*--\s*(@\w+)\s+(\S+)/gm)].map(([, name, column]) => `${name} ${column}`);
+  return [...words.join("").split("\0"), ...annotations].sort().join("");
+}

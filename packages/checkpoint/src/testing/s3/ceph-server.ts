@@ -7,13 +7,8 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { CreateBucketCommand } from "@aws-sdk/client-s3";
 import { freePorts } from "@patina/security/testing";
-import { createS3Client } from "../../s3/s3-client.js";
-import { s3Error } from "../../s3/s3-error.js";
-import { DEFAULT_S3_LIMITS } from "../../s3/s3-limits.js";
-import { parseS3Url } from "../../s3/s3-url.js";
-import { Retries } from "../../s3/retries.js";
+import { attachTo, type S3Server, untilSucceeds } from "./s3-server.js";
 
 const run = promisify(execFile);
 
@@ -22,24 +17,15 @@ export const CEPH_PROGRAMS = ["ceph-mon", "ceph-osd", "radosgw", "radosgw-admin"
 
 const COMMAND_TRIES_MAX = 3;
 const COMMAND_TIMEOUT_MS = 20_000;
-/** A minute, if no server listens. */
-const ANSWER_TRIES_MAX = 1200;
 
-/** Credentials of the only user. The shared credentials file has a profile with them, and profiles with wrong ones. */
-const KEY_ID = "AKTEST";
-const SECRET = "SKTEST123";
+/** Credentials of the user that owns the buckets. */
+const KEYS = { id: "AKTEST", secret: "SKTEST123" };
 
-export interface CephServer {
-  readonly endpoint: string;
-  /** The environment in which the SDK finds the credentials, for this process and its children. */
-  readonly env: Readonly<Record<string, string>>;
-  /** The URL of a store in a new bucket, optionally through another endpoint, such as a proxy, or with another profile. */
-  newStoreUrl: (options?: { readonly endpoint?: string; readonly profile?: string }) => Promise<string>;
+export interface CephServer extends S3Server {
   /** Runs `radosgw-admin` on the server. */
   admin: (...args: readonly string[]) => Promise<string>;
   /** Halts the gateway with SIGSTOP, or lets it go on with SIGCONT. */
   signal: (signal: "SIGSTOP" | "SIGCONT") => Promise<void>;
-  stop: () => Promise<void>;
 }
 
 /**
@@ -53,36 +39,19 @@ export async function startCephServer(gatewayEnv: NodeJS.ProcessEnv = {}, ip = "
   const conf = join(dir, "ceph.conf");
   await Promise.all(["mon", "osd", "rgw", "run", "log"].map((name) => mkdir(join(dir, name))));
   await writeFile(conf, configuration(dir, `${ip}:${port}`, monitorPort));
-  const env = await writeCredentials(dir);
-  const before = { ...process.env };
-  // The caller's own keys would win over the file. `stop` puts them back.
-  for (const name of Object.keys(before)) if (name.startsWith("AWS_")) delete process.env[name];
-  Object.assign(process.env, env);
   const server = { dir, conf, endpoint: `http://${ip}:${port}` };
   try {
     await startDaemons(server, monitorPort, gatewayEnv);
-    await waitForServer(server.endpoint);
+    await untilSucceeds(async () => fetch(server.endpoint));
   } catch (error) {
     await stopDaemons(dir);
     throw error;
   }
-  let buckets = 0;
   return {
-    endpoint: server.endpoint,
-    env,
-    newStoreUrl: async ({ endpoint = server.endpoint, profile = "default" } = {}) => {
-      const bucket = `patina-${process.pid}-${buckets++}`;
-      await createBucket(server.endpoint, bucket);
-      return `s3://${bucket}/some/prefix?endpoint=${endpoint}&profile=${profile}`;
-    },
+    ...(await attachTo({ endpoint: server.endpoint, dir, keys: KEYS, stop: async () => stopDaemons(dir) })),
     admin: async (...args) => (await run("radosgw-admin", ["-c", conf, "-n", "client.rgw", ...args])).stdout,
     signal: async (signal) =>
       void process.kill(Number(await readFile(join(dir, "run/client.rgw.pid"), "utf8")), signal),
-    stop: async () => {
-      for (const name of Object.keys(env)) delete process.env[name];
-      Object.assign(process.env, before);
-      await stopDaemons(dir);
-    },
   };
 }
 
@@ -109,8 +78,8 @@ async function startDaemons({ dir, conf }: Server, monitorPort: number, gatewayE
     "create",
     "--uid=tests",
     "--display-name=tests",
-    `--access-key=${KEY_ID}`,
-    `--secret=${SECRET}`,
+    `--access-key=${KEYS.id}`,
+    `--secret=${KEYS.secret}`,
   ];
   await run("radosgw-admin", ["-c", conf, "-n", "client.rgw", ...user]);
   await run("radosgw", ["-c", conf, "-n", "client.rgw"], { env: { ...process.env, ...gatewayEnv } });
@@ -181,42 +150,6 @@ rgw_dynamic_resharding = false
 rgw_override_bucket_index_max_shards = 1
 rgw_run_sync_thread = false
 `;
-}
-
-async function writeCredentials(dir: string): Promise<Record<string, string>> {
-  const profile = (name: string, id: string, secret: string, token = ""): string =>
-    `[${name}]\naws_access_key_id = ${id}\naws_secret_access_key = ${secret}\n${token}`;
-  const file = join(dir, "credentials");
-  const profiles = [profile("default", KEY_ID, SECRET), profile("wrong-key", "AKNOBODY", SECRET)];
-  profiles.push(profile("wrong-secret", KEY_ID, "guessed"));
-  await writeFile(file, profiles.join(""));
-  return {
-    AWS_SHARED_CREDENTIALS_FILE: file,
-    AWS_CONFIG_FILE: join(dir, "no-config"),
-    AWS_EC2_METADATA_DISABLED: "true",
-  };
-}
-
-async function createBucket(endpoint: string, bucket: string): Promise<void> {
-  const client = createS3Client(parseS3Url(`s3://${bucket}?endpoint=${endpoint}`), DEFAULT_S3_LIMITS, () => undefined);
-  await new Retries(DEFAULT_S3_LIMITS).run(
-    async () => client.send(new CreateBucketCommand({ Bucket: bucket })),
-    (thrown, earlier) =>
-      s3Error(thrown, { verb: "create", key: bucket, url: endpoint, bucket, skewMs: undefined, earlier }),
-  );
-  client.destroy();
-}
-
-async function waitForServer(endpoint: string): Promise<void> {
-  for (let tries = 0; ; tries++) {
-    try {
-      await fetch(endpoint);
-      return;
-    } catch (error) {
-      if (tries > ANSWER_TRIES_MAX) throw error;
-      await new Promise((resolve) => setTimeout(resolve, 50));
-    }
-  }
 }
 
 /** On a slow host a new monitor may miss the timeout. All these commands can be repeated safely. */

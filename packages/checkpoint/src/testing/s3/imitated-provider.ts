@@ -1,11 +1,11 @@
 /**
  * A small S3 server in memory, with the habits that other providers document, and a count of what it is asked. It checks no signature.
- * Ceph remains the server for everything that needs a real one.
+ * It also has those of the real servers, so that quick tests can cover them on a machine without these servers.
  */
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
-import type { AddressInfo } from "node:net";
+import type { AddressInfo, Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 
 export interface Habits {
@@ -19,6 +19,14 @@ export interface Habits {
   readonly versioning?: "Enabled" | "Suspended";
   /** The only access key id that it knows. Default: all. */
   readonly keyId?: string;
+  /** A request that follows such a reply on the same connection is reset, as by MinIO after a 412. */
+  readonly closesAfter?: 412 | "every reply";
+  /** Reading gets 403: for absent objects, as from Ceph if the right to list is limited to a prefix, or for all. */
+  readonly deniesReads?: "of absent objects" | "of all objects" | "and lists";
+  /** A conditional write takes a deleted object for an existing one, as Ceph does while versioning is suspended. */
+  readonly remembersDeleted?: boolean;
+  /** The content of the bucket's `ObjectLockConfiguration`. */
+  readonly objectLock?: string;
   /** The content of the bucket's `LifecycleConfiguration`. */
   readonly lifecycle?: string;
 }
@@ -40,15 +48,24 @@ interface Reply {
 const md5 = (bytes: Buffer): Buffer => createHash("md5").update(bytes).digest();
 const tagOf = (bytes: Buffer): string => `"${md5(bytes).toString("hex")}"`;
 const refusal = (status: number, code: string): Reply => ({ status, body: `<Error><Code>${code}</Code></Error>` });
+const DENIED = refusal(403, "AccessDenied");
 
 export class ImitatedProvider {
-  readonly objects = new Map<string, { readonly bytes: Buffer; readonly atMs: number }>();
+  readonly objects = new Map<
+    string,
+    { readonly bytes: Buffer; readonly atMs: number; readonly metadata?: Reply["headers"] }
+  >();
   readonly exchanges: Exchange[] = [];
-  readonly #habits: Habits;
+  /** A test may replace them while the server runs. */
+  habits: Habits;
+  readonly #deleted = new Set<string>();
+  readonly #closing = new WeakSet<Socket>();
   readonly #server = createServer((asked, answer) => {
+    if (this.#closing.has(asked.socket)) return void answer.destroy();
     buffer(asked).then(
       (sent) => {
         const { status, body = "", headers } = this.#count(asked, sent);
+        if ([status, "every reply"].includes(this.habits.closesAfter ?? 0)) this.#closing.add(asked.socket);
         answer.writeHead(status, { "content-length": Buffer.byteLength(body), ...headers }).end(body);
       },
       () => answer.destroy(),
@@ -56,7 +73,7 @@ export class ImitatedProvider {
   });
 
   private constructor(habits: Habits) {
-    this.#habits = habits;
+    this.habits = habits;
   }
 
   static async start(habits: Habits = {}): Promise<ImitatedProvider> {
@@ -77,7 +94,7 @@ export class ImitatedProvider {
     const { pathname, searchParams: query } = new URL(asked.url ?? "", "http://store");
     const key = decodeURIComponent(pathname.slice("/bucket/".length));
     const method = key === "" ? "LIST" : (asked.method as Exchange["method"]);
-    const isKnown = asked.headers.authorization?.includes(`Credential=${this.#habits.keyId ?? ""}`) === true;
+    const isKnown = asked.headers.authorization?.includes(`Credential=${this.habits.keyId ?? ""}`) === true;
     const reply = !isKnown
       ? refusal(403, "InvalidAccessKeyId")
       : key === ""
@@ -90,34 +107,43 @@ export class ImitatedProvider {
 
   #ofObject(asked: IncomingMessage, key: string, sent: Buffer): Reply {
     if (asked.method === "PUT") return this.#put(asked, key, sent);
-    if (asked.method === "DELETE" && (this.objects.delete(key) || this.#habits.deletesOnlyPresent !== true))
+    if (asked.method === "DELETE") this.#deleted.add(key);
+    if (asked.method === "DELETE" && (this.objects.delete(key) || this.habits.deletesOnlyPresent !== true))
       return { status: 204 };
     const found = this.objects.get(key);
+    const { deniesReads } = this.habits;
+    if (deniesReads !== undefined && (found === undefined || deniesReads !== "of absent objects")) return DENIED;
     if (found === undefined) return refusal(404, "NoSuchKey");
     const headers = { etag: tagOf(found.bytes), "last-modified": new Date(found.atMs).toUTCString() };
-    return { status: 200, body: found.bytes, headers };
+    return { status: 200, body: found.bytes, headers: { ...headers, ...found.metadata } };
   }
 
   #put({ headers }: IncomingMessage, key: string, bytes: Buffer): Reply {
-    const { conditions, writeGapMs = 0 } = this.#habits;
+    const { conditions, writeGapMs = 0 } = this.habits;
     const found = this.objects.get(key);
     if (found !== undefined && Date.now() - found.atMs < writeGapMs) return refusal(429, "TooManyRequests");
     const isConditional = headers["if-none-match"] !== undefined && conditions !== "ignored";
     if (isConditional && conditions === "refused") return refusal(501, "NotImplemented");
-    if (isConditional && found !== undefined) return refusal(412, "PreconditionFailed");
+    const isTaken = found !== undefined || (this.habits.remembersDeleted === true && this.#deleted.has(key));
+    if (isConditional && isTaken) return refusal(412, "PreconditionFailed");
     if (headers["content-md5"] !== md5(bytes).toString("base64")) return refusal(400, "BadDigest");
-    this.objects.set(key, { bytes, atMs: Date.now() });
+    const own = Object.keys(headers).filter((name) => name.startsWith("x-amz-meta-"));
+    const metadata = Object.fromEntries(own.map((name) => [name, String(headers[name])]));
+    this.objects.set(key, { bytes, atMs: Date.now(), metadata });
     return { status: 200, headers: { etag: tagOf(bytes) } };
   }
 
   #ofBucket(query: URLSearchParams): Reply {
-    const { lifecycle, versioning } = this.#habits;
+    const { lifecycle, versioning, objectLock = "", deniesReads } = this.habits;
     const status = versioning === undefined ? "" : `<Status>${versioning}</Status>`;
     if (query.has("versioning"))
       return { status: 200, body: `<VersioningConfiguration>${status}</VersioningConfiguration>` };
     if (query.has("lifecycle") && lifecycle !== undefined)
       return { status: 200, body: `<LifecycleConfiguration>${lifecycle}</LifecycleConfiguration>` };
+    if (query.has("object-lock"))
+      return { status: 200, body: `<ObjectLockConfiguration>${objectLock}</ObjectLockConfiguration>` };
     if (!query.has("list-type")) return refusal(501, "NotImplemented");
+    if (deniesReads === "and lists") return DENIED;
     const [prefix, after] = [
       query.get("prefix") ?? "",
       query.get("continuation-token") ?? query.get("start-after") ?? "",

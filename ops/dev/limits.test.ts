@@ -8,6 +8,7 @@ import { agentConfigSchema } from "@patina/daemon";
 import { defaultConsulLimits } from "@patina/features/consul";
 import { defaultMembershipConfig } from "@patina/membership";
 import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queries";
+import { CREATE_ONLY_TEST_EVERY_MS } from "@patina/recovery";
 import { defaultStoreLimits, EVENTS_MAX, schemaLimits } from "@patina/store";
 import { defaultBorderConfig, defaultSummaryConfig } from "@patina/border";
 import { logLimits } from "@patina/telemetry";
@@ -77,6 +78,7 @@ const LIMITS = {
   "large bodies in memory, of all callers": bytes(defaultBodyBudget.totalBytesMax),
   "wait of a large body": seconds(defaultBodyBudget.waitMs),
   "levels of nested JSON": count(JSON_DEPTH_MAX),
+  "time between two tests of S3's conditional writes": seconds(CREATE_ONLY_TEST_EVERY_MS),
   "use of replaced keys for S3": seconds(DEFAULT_S3_LIMITS.keysKeptMs),
   "outage of S3 during a base or a restore": seconds(DEFAULT_S3_LIMITS.outageMs),
   "apps that an agent follows": count(defaultViewConfig.appsMax),

@@ -299,7 +299,7 @@ export const ERRORS = {
     remedy: "Free space, raise the quota, or shorten the retention." },
   "object-store-not-create-only": { http: 502, exit: 35,
     means: "The store overwrites objects despite If-None-Match.",
-    remedy: "Use another store, since two agents could overwrite each other's checkpoints." },
+    remedy: "Add `create_only=0` to the URL and run one restore at a time, or use another store. On Ceph, the cause is the bucket's versioning." },
   "object-store-unsupported": { http: 502, exit: 36,
     means: "The store has no create-only writes.",
     remedy: "Use another store, or add `create_only=0` to the URL and run one restore at a time." },

@@ -5,17 +5,18 @@ import { FileObjectStore } from "./file/file-object-store.js";
 import { namedMemoryObjectStore } from "./memory/memory-object-store.js";
 import { FencedObjectStore } from "./moving/fenced-object-store.js";
 import type { ObjectStore } from "./object-store.js";
+import type { CreateOnlyCheck } from "./s3/create-only-check.js";
 import type { S3Limits } from "./s3/s3-limits.js";
-import { S3ObjectStore } from "./s3/s3-object-store.js";
+import { S3ObjectStore, type S3Options } from "./s3/s3-object-store.js";
 import { parseS3Url } from "./s3/s3-url.js";
 import { type Entropy, type KeyRing, readKeyRing } from "./sealing/key-ring.js";
 import { SealedObjectStore } from "./sealing/sealed-object-store.js";
-import type { KeptKey } from "./sealing/store-key.js";
+import { isFirstKeyRecord, type KeptKey } from "./sealing/store-key.js";
 import { UnsealedObjectStore } from "./sealing/unsealed-object-store.js";
 
 const HINT = "Use s3://bucket/prefix, file:///absolute/directory, or memory:name for a store in this process's memory.";
 
-export interface OpenObjectStore {
+export interface OpenObjectStore extends Pick<S3Options, "entropy" | "toleratesRace"> {
   /**
    * This host's clock: used by stores without their own (memory, a read-only directory), and compared with the clock of S3.
    */
@@ -24,13 +25,13 @@ export interface OpenObjectStore {
 }
 
 /** Makes no request yet, so an unreachable store fails at its first use. */
-export function openObjectStore(url: string, { wallMs, s3Limits = {} }: OpenObjectStore = {}): ObjectStore {
+export function openObjectStore(url: string, { wallMs, s3Limits = {}, ...s3 }: OpenObjectStore = {}): ObjectStore {
   const scheme = /^([a-z][a-z0-9+.-]*):/i.exec(url)?.[1]?.toLowerCase();
   switch (scheme) {
     case "file":
       return new FileObjectStore(directoryOf(url), wallMs);
     case "s3":
-      return new S3ObjectStore(parseS3Url(url), { wallMs, limits: s3Limits });
+      return new S3ObjectStore(parseS3Url(url), { ...s3, wallMs, limits: s3Limits });
     case "memory": {
       const name = url.slice("memory:".length);
       if (!/^[\w.-]+$/.test(name))
@@ -46,7 +47,7 @@ export function openObjectStore(url: string, { wallMs, s3Limits = {} }: OpenObje
   }
 }
 
-export interface OpenCheckpointStore extends OpenObjectStore {
+export interface OpenCheckpointStore extends Omit<OpenObjectStore, "toleratesRace"> {
   /** The key file of a signed or encrypted store. */
   readonly keyFile?: string | undefined;
   /** In place of a key file. */
@@ -55,12 +56,19 @@ export interface OpenCheckpointStore extends OpenObjectStore {
   readonly isFenced?: boolean;
   /** A key file that cannot be read fails each request until it is corrected, and does not fail the opening. */
   readonly readsKeyLater?: boolean;
+  /**
+   * An agent goes on taking checkpoints in a store that has stopped respecting If-None-Match, since agents use distinct keys for
+   * distinct data. It only refuses to create the store's key there.
+   */
+  readonly isForAgent?: boolean;
   readonly entropy: Entropy;
   /** A write has found that the record of the store's key is gone or changed. */
   readonly onKeyChanged?: (() => void) | undefined;
 }
 
 export interface CheckpointStore extends ObjectStore {
+  /** Only for a bucket whose URL relies on If-None-Match. */
+  readonly createOnly?: Pick<CreateOnlyCheck, "run" | "fault"> | undefined;
   /** Renews and repairs the records of the store's key, if it has one. Throws if a new process could not open the store. */
   keepKey(): Promise<KeptKey | undefined>;
 }
@@ -69,12 +77,18 @@ export interface CheckpointStore extends ObjectStore {
  * Opens a store for checkpoints. With a key file, its objects are signed or encrypted. Without one, stores that need a key are
  * refused. So is a store that is marked as moved.
  */
-export async function openCheckpointStore(
-  url: string,
-  { keyFile, ring: given, isFenced = true, readsKeyLater = false, entropy, onKeyChanged, ...open }: OpenCheckpointStore,
+export async function openCheckpointStore(url: string, options: OpenCheckpointStore): Promise<CheckpointStore> {
+  const { wallMs, s3Limits = {}, entropy, isFenced = true, isForAgent = false } = options;
+  const toleratesRace = (key: string): boolean => isForAgent && !isFirstKeyRecord(key);
+  const bare = openObjectStore(url, { ...(wallMs && { wallMs }), s3Limits, entropy, toleratesRace });
+  const store = await withSeal(isFenced ? new FencedObjectStore(bare) : bare, options);
+  return Object.assign(store, { createOnly: bare instanceof S3ObjectStore ? bare.createOnly : undefined });
+}
+
+async function withSeal(
+  objects: ObjectStore,
+  { keyFile, ring: given, readsKeyLater = false, entropy, onKeyChanged }: OpenCheckpointStore,
 ): Promise<CheckpointStore> {
-  const bare = openObjectStore(url, open);
-  const objects = isFenced ? new FencedObjectStore(bare) : bare;
   if (given !== undefined) return new SealedObjectStore(objects, { ring: given, entropy });
   if (keyFile === undefined) return new UnsealedObjectStore(objects);
   const rereadRing = async (): Promise<KeyRing> => readKeyRing(keyFile);

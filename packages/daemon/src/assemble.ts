@@ -8,6 +8,7 @@ import { DataDir } from "@patina/data-dir";
 import { LiveQueriesHost, ReaderPool } from "@patina/queries";
 import {
   type AgentStore,
+  aliveIn,
   Checkpoints,
   eventOfRestore,
   confirmByStore,
@@ -125,7 +126,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   if (service !== undefined) metrics.watchCheckpoints(() => service.status.look());
   const access = await Access.open({ config, node: dataDir.identity.nodeId, driver, security: watch, metrics, log });
   closing.add(() => access.close());
-  agentStore?.watch.start(() => 1 + driver.members().filter(({ state }) => state === "alive").length);
+  agentStore?.start(dataDir.identity.nodeId, () => aliveIn(driver.members()));
   const findings = watchFindings(config, driver, service, log, agentStore);
   const listeners = new Listeners({ config, guard: access.guard, security: watch, metrics, log, closing });
   watchParts({ findings, access, listeners, security: watch, time, metrics }, schemas);

@@ -104,6 +104,7 @@ const OTHERS = {
   "differing-copies":    ["problem", "has other rows than a peer", "Find the odd copy with `patina verify CLUSTER`", "guide/use/data.md#checking-and-repairing-copies"],
   "silent-region":       ["problem", "sends no heartbeats", "Check that its agents run, and that they reach global.apis", "runbooks/lost-region.md"],
   "unstarted-region":    ["warning", "has not reported yet", "Start its first agent", "guide/operate/regions.md#adding-a-region"],
+  "overwriting-store":   ["problem", "has a store that ignores conditional writes", "Add create_only=0 to the store's URL", "guide/operate/store.md#if-the-store-ignores-conditional-writes"],
   "refused-checkpoint":  ["warning", "has failed to take a checkpoint", DOCTOR, "guide/operate/store.md#when-the-store-fails"],
   "waiting-changes":     ["warning", "has changes without a backup", `${DOCTOR}, and check checkpoint.schedule`, "guide/operate/store.md#when-the-store-fails"],
   "old-checkpoint":      ["warning", "has no recent checkpoint", DOCTOR, "guide/operate/checkpoints.md#when-checkpoints-are-taken-and-deleted"],

@@ -33,3 +33,4 @@ export { mapLimited } from "./map-limited.js";
 export { moveMachine, moveMachines, REGISTERED } from "./move-machine.js";
 export { lastingOpenMoves, type MovesFound, settleMoves } from "./open-moves.js";
 export { lastingFindings } from "./repeated-check.js";
+export { isSameStore } from "./store-url.js";

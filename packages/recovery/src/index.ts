@@ -31,7 +31,7 @@ export { storeStandingOf } from "./procedures/store-standing.js";
 export { GenerationWatch } from "./restoring/generation-watch.js";
 export { beginFrom, prepareDataDir } from "./restoring/prepare-data-dir.js";
 export { restoreAside, verifyByRestore } from "./restoring/restore-aside.js";
-export { CheckpointService } from "./service.js";
+export { aliveIn, CheckpointService } from "./service.js";
 export { factsOfCheckpoint } from "./taking/facts.js";
 export { removeUntaken } from "./taking/taking.js";
 export { rewriteAt } from "./rewrite/at-agent.js";
@@ -45,6 +45,7 @@ export { dismissFile, type HeldFile, heldFiles, type Source } from "./salvage/so
 export { exportCheckpoint } from "./undo/export.js";
 export { undoRegion } from "./undo/undo.js";
 export { AgentStore } from "./store/agent-store.js";
+export { CREATE_ONLY_TEST_EVERY_MS } from "./store/create-only-watch.js";
 export { openSource, openStore, type Patience } from "./store/open-store.js";
 export { keyUsers } from "./store/key-users.js";
 export { surveyFleet } from "./store/survey.js";

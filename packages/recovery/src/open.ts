@@ -37,7 +37,8 @@ export async function restoreIfNecessary(
   };
   note();
   const generation = await prepareOrWait({
-    objects: store === undefined ? undefined : await openStore({ store, keyFile }, { readsKeyLater: true }),
+    objects:
+      store === undefined ? undefined : await openStore({ store, keyFile }, { readsKeyLater: true, isForAgent: true }),
     cluster: config.cluster.name,
     claimant: claimantOf(credentials),
     seeds: config.gossip.seeds,
@@ -84,7 +85,7 @@ export function startCheckpoints(
   const service = new CheckpointService({
     ...rest,
     objects,
-    openAfresh: async () => openStore(location, { patience: "short", readsKeyLater: true }),
+    openAfresh: async () => openStore(location, { patience: "short", readsKeyLater: true, isForAgent: true }),
     claimant: () => claimantOf(watch?.credentials),
     location,
     retention: retention === "none" ? undefined : retention,

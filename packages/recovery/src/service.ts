@@ -276,7 +276,7 @@ export class CheckpointService {
   }
 }
 
-function aliveIn(members: ReturnType<RunningAgent["members"]>): string[] {
+export function aliveIn(members: ReturnType<RunningAgent["members"]>): string[] {
   return members.flatMap(({ nodeId: node, state }) => (state === "alive" ? [node] : []));
 }
 

@@ -2,14 +2,15 @@
 import { resolve } from "node:path";
 import { AppError } from "@patina/base";
 import { type KeyRing, openObjectStore, type RetentionName } from "@patina/checkpoint";
-import { GLOBAL_CLUSTER } from "@patina/operator";
+import { GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
 import { CLUSTER_NAME, FleetDir } from "@patina/provisioning";
 import { pc } from "../colours.js";
 import { note } from "../output.js";
 import { chosenKey, type KeyFlags, noteKeyBackup } from "./fleet-store.js";
+import { regionMissing } from "./region-option.js";
 
 export interface InitFlags extends KeyFlags {
-  readonly region: readonly string[];
+  readonly region?: readonly string[];
   readonly dir: string;
   readonly checkpoints?: string;
   readonly retention?: RetentionName | "none";
@@ -23,13 +24,14 @@ export async function addRegions(flags: InitFlags): Promise<void> {
 }
 
 export async function init(flags: InitFlags): Promise<void> {
-  const { region: regions, dir, checkpoints, retention, location } = flags;
+  const { region: regions = [], dir, checkpoints, retention, location } = flags;
   if (checkpoints !== undefined) openObjectStore(checkpoints); // Checks the URL, and makes no request.
   const wrong = regions.find((region) => !CLUSTER_NAME.test(region) || region === GLOBAL_CLUSTER);
   if (wrong !== undefined) {
     throw new AppError("bad-request", `${wrong} cannot be a region's name: use lower-case letters, digits and dashes`);
   }
   const fleet = new FleetDir(dir);
+  if (fleet.isNew && regions.length === 0) throw regionMissing(false);
   const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
   const before = fleet.isNew ? undefined : fleet.read();
   const key = await keyOf(fleet, before, flags);
@@ -42,14 +44,8 @@ export async function init(flags: InitFlags): Promise<void> {
     fleet.adoptKey(key.store);
     noteKeyBackup(fleet);
   }
-  if (
-    machines.length > 0 &&
-    before?.checkpoints !== undefined &&
-    before.checkpoints !== (checkpoints ?? before.checkpoints)
-  )
-    note(
-      `Only the directory has changed: nothing was copied from ${before.checkpoints}. To move a running fleet, name that store again, and run \`patina fleet move-store\`.`,
-    );
+  if (machines.length > 0) noteOtherStore(before?.checkpoints, checkpoints);
+  if (regions.length === 0) return note(`${dir} is updated. Hosts get its settings from \`patina fleet renew\`.`);
   note(
     `${dir} has the authorities of the global tier and of ${regions.join(", ")}. Back it up: without it, nobody can join.`,
   );
@@ -59,6 +55,15 @@ export async function init(flags: InitFlags): Promise<void> {
     );
   }
   note(pc.dim(`  patina fleet add NAME --global --address HOST\n  export PATINA_IDENTITY=${resolve(fleet.operator)}`));
+}
+
+function noteOtherStore(former: string | undefined, next: string | undefined): void {
+  if (former === undefined || next === undefined || former === next) return;
+  note(
+    isSameStore(former, next)
+      ? "This is the same store with other parameters. Nothing has to be moved."
+      : `Only the directory has changed: nothing was copied from ${former}. To move a running fleet, name that store again, and run \`patina fleet move-store\`.`,
+  );
 }
 
 /** The key that the flags choose, unless that would lock the hosts out of their store. */
@@ -74,7 +79,7 @@ async function keyOf(
   const ring = await chosenKey(flags, made);
   if (ring === undefined) return undefined;
   if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
-  const isInUse = before !== undefined && before.machines.length > 0 && before.checkpoints === url;
+  const isInUse = before !== undefined && before.machines.length > 0 && isSameStore(before.checkpoints, url);
   // Hosts may have got their key through local settings, which the directory does not know.
   const isKnown = present === undefined ? flags.checkpointKey !== undefined : present.names === ring.names;
   if (!isInUse || isKnown) return { store: openObjectStore(url).url, ring };

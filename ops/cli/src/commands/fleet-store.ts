@@ -1,7 +1,7 @@
 /** `patina fleet move-store`, and the options by which it and `fleet init` choose the store's key. */
 import { AppError, EXIT } from "@patina/base";
 import { type Copied, type KeyRing, newKeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
-import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
+import { GLOBAL_CLUSTER, isSameStore, useCaller } from "@patina/operator";
 import { FleetDir } from "@patina/provisioning";
 import { fillNewStore, switchAgents } from "@patina/recovery";
 import { newBytes } from "@patina/system";
@@ -76,6 +76,11 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
   const byHand = process.env["PATINA_CHECKPOINT_KEY_FILE"];
   const present = dir.keys.present() ?? (byHand === undefined ? undefined : await readKeyRing(byHand));
   const isThere = openObjectStore(former).url === store;
+  if (!isThere && isSameStore(former, url)) {
+    throw new AppError("store-differs", `${store} is the fleet's present store with other parameters`, {
+      hint: `To change them, run \`patina fleet init --checkpoints '${url}'\` and \`patina fleet renew\`. A move needs an empty bucket or prefix.`,
+    });
+  }
   const ring = await keyFor(dir, store, flags, { present, isThere });
   const to = { url: isThere ? former : url, ring };
   if (!isThere) {

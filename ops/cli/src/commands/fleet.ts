@@ -30,7 +30,8 @@ export function addFleet(program: Command): void {
   withLocations(
     withRegions(
       withKeyOptions(add("init", "create a fleet")),
-      "its regions (repeatable); the global tier is always there",
+      "its regions (repeatable); the global tier is always there. Not needed to change --checkpoints",
+      "checkpoints",
     ),
   )
     .option("--checkpoints <url>", "s3://bucket/prefix?region=…, or a file:///directory that all hosts share")

@@ -39,13 +39,14 @@ export function withRegion(command: Command, use: RegionUse = {}): Command {
   });
 }
 
-/** Like `withRegion`, for a command without arguments that takes several regions. */
-export function withRegions(command: Command, help: string): Command {
+/** Like `withRegion`, for a command without arguments that takes several regions. With the option `unless`, it needs none. */
+export function withRegions(command: Command, help: string, unless?: string): Command {
   return command
     .option("--region <region...>", help)
     .allowExcessArguments()
     .hook("preAction", () => {
       for (const word of command.args) command.parseOptions(["--region", word]);
+      if (unless !== undefined && command.getOptionValue(unless) !== undefined) return;
       if (command.opts<RegionFlags>().region === undefined) throw regionMissing(false);
     });
 }
@@ -75,7 +76,7 @@ export function refuseTwoRegions(command: Command): void {
   });
 }
 
-function regionMissing(orGlobal: boolean): AppError {
+export function regionMissing(orGlobal: boolean): AppError {
   return new AppError("bad-request", "the region is missing", {
     hint: `Add --region REGION${orGlobal ? ", or --global" : ""}.`,
   });

@@ -1,7 +1,7 @@
 /** Reads a fleet from files: a list of its agents, or the directory of `patina fleet init`. Neither needs a running agent. */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { type Fleet, readFleet } from "@patina/operator";
+import { type Fleet, isSameStore, readFleet } from "@patina/operator";
 import type { StoreLocation } from "@patina/recovery";
 import { readJsonFile } from "@patina/system";
 import { directoryOf } from "./fleet-dir.js";
@@ -27,14 +27,15 @@ export async function storeBeside(identity: string | undefined, fleet: Fleet): P
   if (!existsSync(plan) || (keyFile === undefined && !isAnyDown)) return undefined;
   const { checkpoints: store } = Object(readJsonFile(plan, { code: "config-invalid" })) as { checkpoints?: unknown };
   if (typeof store !== "string") return undefined;
-  const isOwn = store === fleet.checkpoints || (isAnyDown && (await directoryOf(fleet, dirname(plan))) !== undefined);
+  const isOwn =
+    isSameStore(store, fleet.checkpoints) || (isAnyDown && (await directoryOf(fleet, dirname(plan))) !== undefined);
   return isOwn ? { store, keyFile } : undefined;
 }
 
 /** Adds to a discovered fleet what its agents do not tell: the key, and the store of its directory. `givenKey` comes first. */
 export function withStoreOf(directory: StoreLocation | undefined, fleet: Fleet, givenKey: string | undefined): Fleet {
   const keyOf = (store: string | undefined): string | undefined =>
-    givenKey ?? (store === directory?.store ? directory?.keyFile : undefined);
+    givenKey ?? (isSameStore(store, directory?.store) ? directory?.keyFile : undefined);
   const successors = Object.entries(fleet.successors ?? {}).map(([cluster, named]) => {
     const stores = new Set([...named, directory ?? []].flat().map(({ store }) => store));
     return [cluster, [...stores].map((store) => ({ store, keyFile: keyOf(store) }))] as const;

@@ -22,15 +22,11 @@ export interface Examination {
 }
 
 /** Runs one check. An error is a result, too. */
-export async function probe(
-  question: string,
-  ask: () => Promise<Omit<Probe, "question">>,
-  otherwise: Probe["verdict"] = "bad",
-): Promise<Probe> {
+export async function probe(question: string, ask: () => Promise<Omit<Probe, "question">>): Promise<Probe> {
   try {
     return { question, ...(await ask()) };
   } catch (error) {
-    return { question, verdict: otherwise, found: messageOf(error) };
+    return { question, verdict: "bad", found: messageOf(error) };
   }
 }
 

@@ -2,17 +2,20 @@
  * Checks that only apply to S3: whether the server verifies uploads, and whether the bucket is protected against mistakes and
  * leftovers.
  */
-import type { LifecycleRule } from "@aws-sdk/client-s3";
+import type { DefaultRetention, LifecycleRule, ObjectLockConfiguration } from "@aws-sdk/client-s3";
 import { ignoredProxy } from "../s3/ignored-proxy.js";
 import { nameOf } from "../s3/s3-error.js";
 import type { S3ObjectStore } from "../s3/s3-object-store.js";
 import { s3Sdk } from "../s3/sdk.js";
-import { advice, bad, good, type Probe, probe } from "./examination.js";
+import { advice, bad, good, type Probe } from "./examination.js";
 import { judgeExpiry, judgeOldVersions } from "./expiry-rules.js";
 
 const WRONG_MD5 = Buffer.alloc(16).toString("base64");
 
-/** Reading a bucket's settings needs rights that a writer may lack, so a refusal is only advice. */
+/** Versioning cannot be removed from a bucket, so the place to try it is another one. */
+const TRY_FIRST =
+  "Before you turn it on, run `patina checkpoint doctor` on a spare bucket that has it: with versioning, Ceph ignores If-None-Match";
+
 export async function examineBucket(store: S3ObjectStore, key: string): Promise<Probe[]> {
   const proxy = ignoredProxy(store.url);
   const { prefix } = store.place;
@@ -23,12 +26,19 @@ export async function examineBucket(store: S3ObjectStore, key: string): Promise<
   return [
     ...(proxy === undefined ? [] : [{ question: "proxy", ...advice(proxy) }]),
     await checksContent(store, key),
-    await probe("versioning", () => versioning(store), "advice"),
-    await probe("old versions", oldVersions, "advice"),
-    await probe("object lock", () => objectLock(store), "advice"),
-    await probe("stale uploads", async () => staleUploads(await lifecycleRules(store)), "advice"),
-    await probe("expiry", async () => judgeExpiry(await lifecycleRules(store), prefix), "advice"),
+    await setting("versioning", () => versioning(store)),
+    await setting("old versions", oldVersions),
+    await setting("object lock", () => objectLock(store)),
+    await setting("stale uploads", async () => staleUploads(await lifecycleRules(store))),
+    await setting("expiry", async () => judgeExpiry(await lifecycleRules(store), prefix)),
   ];
+}
+
+/** Reading a bucket's settings needs rights that a writer may lack, so a refusal is only advice. */
+async function setting(question: string, ask: () => Promise<Omit<Probe, "question">>): Promise<Probe> {
+  const unread = (error: unknown): Omit<Probe, "question"> =>
+    advice(`this setting of the bucket cannot be read (${codeOf(error)}), so check it yourself`);
+  return { question, ...(await ask().catch(unread)) };
 }
 
 async function checksContent({ client, place }: S3ObjectStore, key: string): Promise<Probe> {
@@ -52,21 +62,49 @@ async function versioningOf({ client, place }: S3ObjectStore): Promise<string | 
 }
 
 async function versioning(store: S3ObjectStore): Promise<Omit<Probe, "question">> {
-  return (await versioningOf(store)) === "Enabled"
+  const status = await versioningOf(store);
+  if (status !== "Enabled") {
+    const found = `${status === undefined ? "off" : "suspended"}: deleted objects cannot be recovered`;
+    return advice(mayLoseConditions(store) ? `${found}. ${TRY_FIRST}` : found);
+  }
+  return store.createOnly?.fault === undefined
     ? good("on: deleted objects can be recovered")
-    : advice("off: deleted objects cannot be recovered");
+    : advice("on, which is the likely reason why the server ignores If-None-Match");
 }
 
-async function objectLock({ client, place }: S3ObjectStore): Promise<Omit<Probe, "question">> {
-  try {
-    const { ObjectLockConfiguration } = await client.send(
-      new (s3Sdk().GetObjectLockConfigurationCommand)({ Bucket: place.bucket }),
-    );
-    if (ObjectLockConfiguration?.ObjectLockEnabled === "Enabled") return good("on");
-  } catch (error) {
-    if (!/^ObjectLockConfigurationNotFound|^NoSuchObjectLock/.test(codeOf(error))) throw error;
+/** Amazon respects If-None-Match with versioning too, and a URL with `create_only=0` does not rely on it. */
+function mayLoseConditions({ place }: S3ObjectStore): boolean {
+  return place.endpoint !== undefined && place.isCreateOnly;
+}
+
+/** Patina sets no retention on its objects, so only the bucket's default one locks them. */
+async function objectLock(store: S3ObjectStore): Promise<Omit<Probe, "question">> {
+  const { ObjectLockEnabled: state, Rule: rule } = await lockOf(store);
+  const risk = "credentials that may delete can delete everything";
+  if (state !== "Enabled") {
+    const isRisky = mayLoseConditions(store) && (await versioningOf(store)) !== "Enabled";
+    return advice(`off: ${risk}${isRisky ? ". Object lock turns versioning on, so see that advice first" : ""}`);
   }
-  return advice("off: credentials that may delete can delete everything");
+  const kept = retentionIn(rule?.DefaultRetention);
+  return kept === undefined
+    ? advice(`on, but the bucket has no default retention, so nothing is locked: ${risk}`)
+    : good(`on: each version is locked for ${kept}`);
+}
+
+async function lockOf({ client, place }: S3ObjectStore): Promise<ObjectLockConfiguration> {
+  try {
+    const command = new (s3Sdk().GetObjectLockConfigurationCommand)({ Bucket: place.bucket });
+    return (await client.send(command)).ObjectLockConfiguration ?? {};
+  } catch (error) {
+    if (/^ObjectLockConfigurationNotFound|^NoSuchObjectLock/.test(codeOf(error))) return {};
+    throw error;
+  }
+}
+
+function retentionIn({ Mode: mode, Days: days = 0, Years: years = 0 }: DefaultRetention = {}): string | undefined {
+  const [count, unit] = days > 0 ? [days, "day"] : [years, "year"];
+  if (mode === undefined || count <= 0) return undefined;
+  return `${count} ${unit}${count === 1 ? "" : "s"}, in ${mode.toLowerCase()} mode`;
 }
 
 async function lifecycleRules({ client, place }: S3ObjectStore): Promise<LifecycleRule[]> {
@@ -76,9 +114,7 @@ async function lifecycleRules({ client, place }: S3ObjectStore): Promise<Lifecyc
     );
   } catch (error) {
     if (codeOf(error) === "NoSuchLifecycleConfiguration") return [];
-    throw new Error(`the bucket's lifecycle rules cannot be read (${codeOf(error)}), so check them yourself`, {
-      cause: error,
-    });
+    throw error;
   }
 }
 

@@ -95,9 +95,10 @@ async function deletes(objects: ObjectStore, key: string): Promise<Omit<Probe, "
     if (!(error instanceof AppError) || error.code !== "object-store-access-denied") throw error;
     return advice("not allowed: another identity must prune, and take away doctor/");
   }
-  return (await objects.get(key)) === undefined
-    ? good("a deleted object is gone")
-    : bad("a deleted object is still there");
+  if ((await objects.get(key)) !== undefined) return bad("a deleted object is still there");
+  return (await objects.putIfAbsent(key, Buffer.from("again"))) === "created"
+    ? good("a deleted object is gone, and can be created again")
+    : bad("a deleted object cannot be created again, as in a bucket of Ceph whose versioning is suspended");
 }
 
 async function removeAll(objects: ObjectStore, folder: string): Promise<void> {

@@ -1,6 +1,7 @@
 /** Looks for a URL under which an unusable S3 server can hold checkpoints after all. */
 import { AppError } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
+import { withSettings } from "../s3/s3-url.js";
 import type { Examination } from "./examination.js";
 import { type ExamineStore, examineStore } from "./examine-store.js";
 
@@ -32,14 +33,4 @@ export async function findSettings(
     }
   }
   return undefined;
-}
-
-/** Keeps the rest of the text as the operator wrote it. */
-function withSettings(url: string, settings: Readonly<Record<string, string>>): string {
-  const at = url.indexOf("?");
-  const kept = url
-    .slice(at + 1)
-    .split("&")
-    .filter((part) => !Object.hasOwn(settings, part.split("=")[0] ?? ""));
-  return `${url.slice(0, at)}?${[...kept, ...Object.entries(settings).map((pair) => pair.join("="))].join("&")}`;
 }

@@ -1,4 +1,4 @@
-/** Stores that behave as Google's, R2 and B2 are documented to, and buckets with lifecycle rules. */
+/** Stores that behave as Google's, R2 and B2 are documented to, or as self-hosted servers do, and the settings of buckets. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import type { ObjectStore } from "../object-store.js";
 import { openObjectStore } from "../open-object-store.js";
@@ -24,6 +24,8 @@ async function start(habits: Habits): Promise<ImitatedProvider> {
 test.each<[string, Habits]>([
   ["Google's", { conditions: "ignored", writeGapMs: 1000, deletesOnlyPresent: true }],
   ["B2", { conditions: "refused" }],
+  ["Ceph with versioning", { conditions: "ignored", versioning: "Enabled" }],
+  ["Ceph with suspended versioning", { remembersDeleted: true, versioning: "Suspended" }],
 ])("a store like %s is usable with the setting that is found", async (_, habits) => {
   const { url, objects } = await start(habits);
   expect((await examineStore(open(url), options)).level).toBe("unusable");
@@ -35,6 +37,51 @@ test.each<[string, Habits]>([
 test("a store like R2 is fully usable, although it takes one write of a key each second", async () => {
   const { url } = await start({ writeGapMs: 1000 });
   expect((await examineStore(open(url), options)).level).toBe("create-only");
+});
+
+test.each<[string, Habits]>([
+  ["MinIO, which closes the connection after a 412,", { closesAfter: 412 }],
+  ["Ceph with a right to list only the prefix", { deniesReads: "of absent objects" }],
+])("a store like %s is fully usable", async (_, habits) => {
+  expect((await examineStore(open((await start(habits)).url), options)).level).toBe("create-only");
+});
+
+async function probesOf(habits: Habits, parameters = ""): Promise<Record<string, string>> {
+  const { probes } = await examineStore(open((await start(habits)).url + parameters), options);
+  return Object.fromEntries(probes.map(({ question, verdict, found }) => [question, `${verdict}: ${found}`]));
+}
+
+test("the advice on versioning and object lock warns a store that relies on conditional writes", async () => {
+  const probes = await probesOf({});
+  expect(probes["versioning"]).toMatch(/^advice: off.*spare bucket.*Ceph ignores If-None-Match/);
+  expect(probes["object lock"]).toMatch(/^advice: off.*turns versioning on/);
+  expect((await probesOf({}, "&create_only=0"))["versioning"]).toBe("advice: off: deleted objects cannot be recovered");
+});
+
+test("versioning is named as the likely cause of overwrites, but only if the bucket has it", async () => {
+  const probes = await probesOf({ conditions: "ignored", versioning: "Enabled" });
+  expect(probes["create-only writes"]).toMatch(/^bad: .*likely cause is the bucket's versioning.*create_only=0/);
+  expect(probes["versioning"]).toMatch(/^advice: on, which is the likely reason/);
+  expect((await probesOf({ conditions: "ignored" }))["create-only writes"]).not.toContain("versioning");
+});
+
+const locked = (retention: string): string =>
+  `<ObjectLockEnabled>Enabled</ObjectLockEnabled>${retention && `<Rule><DefaultRetention>${retention}</DefaultRetention></Rule>`}`;
+
+test.each([
+  ["", "advice: off"],
+  [locked(""), "advice: on, but the bucket has no default retention"],
+  [locked("<Mode>GOVERNANCE</Mode><Days>0</Days>"), "advice: on, but the bucket has no default retention"],
+  [
+    locked("<Mode>GOVERNANCE</Mode><Days>30</Days>"),
+    "good: on: each version is locked for 30 days, in governance mode",
+  ],
+  [
+    locked("<Mode>COMPLIANCE</Mode><Years>1</Years>"),
+    "good: on: each version is locked for 1 year, in compliance mode",
+  ],
+])("the object lock %j gets the verdict %s", async (objectLock, found) => {
+  expect((await probesOf({ objectLock }))["object lock"]).toContain(found);
 });
 
 test("deleting an absent object succeeds at a store like Google's", async () => {

@@ -3,6 +3,9 @@
  *
  * Bodies are buffers and not streams, so that every request can be repeated. Each PUT carries Content-MD5, which every server
  * checks, and the reply must name the same digest. Each GET is compared with the digest that the server names.
+ *
+ * A server may close its connection after any reply. So an operation that needs several requests repeats each of them on its own:
+ * starting over would meet the same closed connection every time.
  */
 import { createHash } from "node:crypto";
 import { addAbortSignal, type Readable } from "node:stream";
@@ -10,6 +13,7 @@ import type { GetObjectCommandOutput, ListObjectsV2CommandOutput, S3Client } fro
 import { AppError } from "@patina/base";
 import type { ObjectFacts, StoredObject } from "../object-store.js";
 import { yieldingSlices } from "../yielding-slices.js";
+import type { Attempt } from "./retries.js";
 import { CorruptError, nameOf, NotS3Error, statusOf, TruncatedError } from "./s3-error.js";
 import type { S3Limits } from "./s3-limits.js";
 import type { S3Place } from "./s3-url.js";
@@ -28,6 +32,20 @@ interface PageRange {
   readonly after?: string | undefined;
   readonly most: number;
 }
+
+/** Makes one request, and repeats it as necessary. */
+export type Send = <T>(request: Attempt<T>) => Promise<T>;
+
+/** `unsure`: the object exists, and an earlier attempt whose reply was lost may have created it. */
+type Written = "created" | "exists" | "unsure";
+
+interface ReadObject {
+  readonly bytes: Uint8Array;
+  readonly writeId: string | undefined;
+}
+
+/** The name of the metadata that tells apart two writes of the same bytes. */
+const WRITE_ID = "patina-write";
 
 /**
  * `checkKey` refuses this name, so no checkpoint uses it and it is never listed. It is never deleted either, so that writers
@@ -52,60 +70,67 @@ export class S3Bucket {
     this.#limits = limits;
   }
 
-  /** After an earlier attempt whose answer was lost, an existing object with these bytes counts as created. */
-  async put(key: string, bytes: Uint8Array, abortSignal: AbortSignal, isRepeat = false): Promise<"created" | "exists"> {
+  /**
+   * If a reply was lost, the existing object shows whether this write created it: by `writeId`, which no other write may use, or by
+   * its bytes alone if the object has no such id.
+   */
+  async put(key: string, bytes: Uint8Array, send: Send, writeId?: string): Promise<"created" | "exists"> {
+    const outcome = await this.write(key, bytes, send, writeId);
+    if (outcome !== "unsure") return outcome;
+    const stored = await this.#find(key, send);
+    const isOurs = stored !== undefined && (stored.writeId ?? writeId) === writeId;
+    return isOurs && Buffer.compare(stored.bytes, bytes) === 0 ? "created" : "exists";
+  }
+
+  /** Like `put`, but does not find out who created an existing object. */
+  async write(key: string, bytes: Uint8Array, send: Send, writeId?: string): Promise<Written> {
     const body = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     const hash = createHash("md5");
     for await (const slice of yieldingSlices(body)) hash.update(slice);
     const digest = hash.digest();
-    const request = { ...this.#named(key), Body: body, ContentMD5: digest.toString("base64") };
-    const condition = this.#place.isCreateOnly ? { IfNoneMatch: "*" } : {};
-    try {
-      const command = new this.#sdk.PutObjectCommand({ ...request, ...condition });
-      const reply = await this.#client.send(command, { abortSignal });
-      checkDigest(reply.ETag, reply.ServerSideEncryption, digest.toString("hex"));
-      return "created";
-    } catch (error) {
-      // R2 and Google take one write of a key each second, so they may throttle the loser of a race instead of refusing it.
-      const isThrottled = statusOf(error) === 429 && key !== CREATE_ONLY_PROBE;
-      if (statusOf(error) !== 412 && !isThrottled) throw error;
-      const stored = isRepeat || isThrottled ? await this.get(key, abortSignal) : undefined;
-      if (isThrottled && stored === undefined) throw error;
-      return isRepeat && stored !== undefined && body.equals(stored) ? "created" : "exists";
-    }
+    const request = {
+      ...this.#named(key),
+      Body: body,
+      ContentMD5: digest.toString("base64"),
+      ...(this.#place.isCreateOnly && { IfNoneMatch: "*" }),
+      ...(writeId !== undefined && { Metadata: { [WRITE_ID]: writeId } }),
+    };
+    return send(async (abortSignal, isRepeat) => {
+      try {
+        const reply = await this.#client.send(new this.#sdk.PutObjectCommand(request), { abortSignal });
+        checkDigest(reply.ETag, reply.ServerSideEncryption, digest.toString("hex"));
+        return "created";
+      } catch (error) {
+        // R2 and Google take one write of a key each second, so they may throttle the loser of a race instead of refusing it.
+        const isThrottled = statusOf(error) === 429 && key !== CREATE_ONLY_PROBE;
+        const winner = isThrottled ? await this.#read(key, abortSignal).catch(() => undefined) : undefined;
+        if (statusOf(error) !== 412 && winner === undefined) throw error;
+        return isRepeat ? "unsure" : "exists";
+      }
+    });
   }
 
-  async get(key: string, abortSignal: AbortSignal): Promise<Uint8Array | undefined> {
-    try {
-      const reply = await this.#client.send(new this.#sdk.GetObjectCommand(this.#named(key)), { abortSignal });
-      return await this.#readBody(reply, abortSignal);
-    } catch (error) {
-      if (nameOf(error) === "NoSuchKey") return undefined;
-      throw error;
-    }
+  async get(key: string, send: Send): Promise<Uint8Array | undefined> {
+    return (await this.#find(key, send))?.bytes;
   }
 
   /**
    * A HEAD reply has no body that names the error: a 404 may mean a missing bucket, a 403 anything, and both may come from
    * another server. So a LIST decides, whose errors are precise.
    */
-  async head(key: string, abortSignal: AbortSignal): Promise<ObjectFacts | undefined> {
-    try {
-      const reply = await this.#client.send(new this.#sdk.HeadObjectCommand(this.#named(key)), { abortSignal });
-      const { ContentLength: bytes, LastModified, ETag } = reply;
-      if (bytes === undefined || LastModified === undefined || ETag === undefined) {
-        throw new NotS3Error("the reply has no length, time or tag");
-      }
-      const isArchived = reply.ArchiveStatus !== undefined || ARCHIVES.has(reply.StorageClass ?? "");
-      return { bytes, modifiedAtMs: wholeSeconds(LastModified), ...(isArchived && { isArchived }) };
-    } catch (error) {
-      if (![400, 403, 404].includes(statusOf(error) ?? 0)) throw error;
-      const { objects } = await this.list(key, { most: 1 }, abortSignal);
-      const listed = objects.find((object) => object.key === key);
-      if (listed === undefined) return undefined;
-      if (statusOf(error) !== 404) throw error;
-      return { bytes: listed.bytes, modifiedAtMs: listed.modifiedAtMs }; // Another writer has just created it.
-    }
+  async head(key: string, send: Send): Promise<ObjectFacts | undefined> {
+    const first = await send(async (signal) =>
+      this.#facts(key, signal).catch((error: unknown) => {
+        if (![400, 403, 404].includes(statusOf(error) ?? 0)) throw error;
+        return statusOf(error) === 404 ? "missing" : "refused";
+      }),
+    );
+    if (typeof first !== "string") return first;
+    const listed = await this.#listed(key, send);
+    if (listed === undefined) return undefined;
+    // Another writer has just created the object, or the refusal is real and comes again.
+    if (first === "refused") return send(async (signal) => this.#facts(key, signal));
+    return { bytes: listed.bytes, modifiedAtMs: listed.modifiedAtMs };
   }
 
   async list(prefix: string, { from, after, most }: PageRange, abortSignal: AbortSignal): Promise<Page> {
@@ -133,6 +158,57 @@ export class S3Bucket {
       // Google answers so where S3 reports success, as after an attempt whose answer was lost.
       if (nameOf(error) !== "NoSuchKey") throw error;
     }
+  }
+
+  async isVersioned(abortSignal: AbortSignal): Promise<boolean> {
+    const command = new this.#sdk.GetBucketVersioningCommand({ Bucket: this.#place.bucket });
+    return (await this.#client.send(command, { abortSignal })).Status === "Enabled";
+  }
+
+  /**
+   * If the right to list is limited to a prefix, Ceph denies access to an absent object. A denial counts as absence only if a LIST
+   * succeeds and lacks the key. Otherwise a second read decides, since the object may have been created in between.
+   */
+  async #find(key: string, send: Send): Promise<ReadObject | undefined> {
+    const first = await send(async (signal) =>
+      this.#read(key, signal).catch((error: unknown) => {
+        if (nameOf(error) !== "AccessDenied") throw error;
+        return "denied" as const;
+      }),
+    );
+    if (first !== "denied") return first;
+    if ((await this.#listed(key, send)) === undefined) return undefined;
+    return send(async (signal) => this.#read(key, signal));
+  }
+
+  /** A key sorts before all others that start with it. An empty page proves nothing while the list goes on. */
+  async #listed(key: string, send: Send): Promise<StoredObject | undefined> {
+    for (let from: string | undefined; ;) {
+      const range = { from, most: 1 };
+      const { objects, next } = await send(async (signal) => this.list(key, range, signal));
+      if (objects.length > 0 || next === undefined) return objects.find((object) => object.key === key);
+      from = next;
+    }
+  }
+
+  async #read(key: string, abortSignal: AbortSignal): Promise<ReadObject | undefined> {
+    try {
+      const reply = await this.#client.send(new this.#sdk.GetObjectCommand(this.#named(key)), { abortSignal });
+      return { bytes: await this.#readBody(reply, abortSignal), writeId: reply.Metadata?.[WRITE_ID] };
+    } catch (error) {
+      if (nameOf(error) === "NoSuchKey") return undefined;
+      throw error;
+    }
+  }
+
+  async #facts(key: string, abortSignal: AbortSignal): Promise<ObjectFacts> {
+    const reply = await this.#client.send(new this.#sdk.HeadObjectCommand(this.#named(key)), { abortSignal });
+    const { ContentLength: bytes, LastModified, ETag } = reply;
+    if (bytes === undefined || LastModified === undefined || ETag === undefined) {
+      throw new NotS3Error("the reply has no length, time or tag");
+    }
+    const isArchived = reply.ArchiveStatus !== undefined || ARCHIVES.has(reply.StorageClass ?? "");
+    return { bytes, modifiedAtMs: wholeSeconds(LastModified), ...(isArchived && { isArchived }) };
   }
 
   async #readBody(reply: GetObjectCommandOutput, signal: AbortSignal): Promise<Uint8Array> {

@@ -8,7 +8,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { AppError } from "@patina/base";
 import { isOutage } from "../store-failure.js";
-import { isMishap } from "./s3-error.js";
+import { isClosedConnection, isMishap } from "./s3-error.js";
 import type { S3Limits } from "./s3-limits.js";
 
 const FIRST_PAUSE_MS = 100;
@@ -43,10 +43,12 @@ export class Retries {
         earlier = thrown;
         const isDown = isOutage(error) && !isMishap(thrown);
         if (!isDown && !isMishap(thrown)) throw error;
+        // A kept connection may have been closed at any time, so even a caller without patience gets a new one.
+        const attemptsMax = this.#hasWorked && isClosedConnection(thrown) ? Math.max(attempts, 2) : attempts;
         patience ??= AbortSignal.timeout(outageMs);
         // Requests that follow a given-up outage, such as those that clean up, must not wait for it again.
         if (isDown && patience.aborted) this.#hasWorked = false;
-        if (count >= attempts && !(isDown && this.#hasWorked)) throw error;
+        if (count >= attemptsMax && !(isDown && this.#hasWorked)) throw error;
       }
       await delay(Math.min(PAUSE_MS_MAX, FIRST_PAUSE_MS * 2 ** (count - 1)));
     }

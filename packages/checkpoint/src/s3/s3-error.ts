@@ -289,6 +289,10 @@ export function isMishap(thrown: unknown): boolean {
   return isClock || status === 409 || remedy === CORRUPT;
 }
 
+export function isClosedConnection(thrown: unknown): boolean {
+  return ["ECONNRESET", "EPIPE"].includes(nameOf(thrown));
+}
+
 /** Whether other keys could succeed. Some servers answer a key that they no longer know with a plain denial. */
 export function isAboutKeys(thrown: unknown): boolean {
   const remedy = remedyOf(thrown);

@@ -1,10 +1,10 @@
 /**
  * Objects in a bucket of S3 or a compatible server. Requests are limited in number and time, and each kind of failure has its
  * own error code. Objects are created with If-None-Match. The first write of each process tests whether the server respects it,
- * and servers that do not are refused.
+ * and servers that do not are refused, unless the caller prefers to go on.
  */
 import type { S3Client } from "@aws-sdk/client-s3";
-import { AppError } from "@patina/base";
+import type { AppError } from "@patina/base";
 import {
   checkKey,
   checkPrefix,
@@ -14,8 +14,9 @@ import {
   type ObjectStore,
   type StoredObject,
 } from "../object-store.js";
-import { CREATE_ONLY_PROBE, S3Bucket } from "./bucket.js";
+import { CREATE_ONLY_PROBE, S3Bucket, type Send } from "./bucket.js";
 import { ConcurrencyLimit } from "./concurrency-limit.js";
+import { CreateOnlyCheck } from "./create-only-check.js";
 import { ignoredProxy } from "./ignored-proxy.js";
 import { type Attempt, Retries } from "./retries.js";
 import { createS3Client } from "./s3-client.js";
@@ -33,59 +34,69 @@ const LARGE_BYTES = 128 << 10;
 /** The longest page that S3 sends. */
 const PAGE_KEYS_MAX = 1000;
 
+const WRITE_ID_BYTES = 12;
+
 export interface S3Options {
   readonly limits?: Partial<S3Limits>;
   /** This host's clock, to report by how much it is wrong. */
   readonly wallMs?: (() => number) | undefined;
+  /** Gives each write an id. Without one, two writers of the same bytes may both count as the creator after a lost reply. */
+  readonly entropy?: ((bytes: number) => Uint8Array) | undefined;
+  /** The keys that are still written if the server turns out to ignore If-None-Match, as with `create_only=0`. Default: none. */
+  readonly toleratesRace?: ((key: string) => boolean) | undefined;
 }
 
 export class S3ObjectStore implements ObjectStore {
   readonly url: string;
   readonly client: S3Client;
   readonly place: S3Place;
+  /** Undefined with `create_only=0`. */
+  readonly createOnly: CreateOnlyCheck | undefined;
   readonly #limits: S3Limits;
   readonly #bucket: S3Bucket;
   #largeUploads: S3Bucket | undefined;
   readonly #keys: StoreKeys;
   readonly #retries: Retries;
   readonly #concurrency: ConcurrencyLimit;
-  readonly #wallMs: (() => number) | undefined;
+  readonly #options: S3Options;
   /** The server's clock in the last reply, and how far this host's clock was ahead of it. */
   #serverMs: number | undefined;
   #skewMs: number | undefined;
-  #createOnly: Promise<void> | undefined;
 
-  constructor(place: S3Place, { limits = {}, wallMs }: S3Options = {}) {
+  constructor(place: S3Place, options: S3Options = {}) {
     this.place = place;
     this.url = place.url;
-    this.#limits = { ...DEFAULT_S3_LIMITS, ...limits };
+    this.#limits = { ...DEFAULT_S3_LIMITS, ...options.limits };
     this.#concurrency = new ConcurrencyLimit(this.#limits.concurrency, this.#limits.waiting);
     this.#retries = new Retries(this.#limits);
-    this.#wallMs = wallMs;
+    this.#options = options;
     this.client = createS3Client(place, this.#limits, ({ dateMs }) => this.#onReply(dateMs));
     this.#keys = new StoreKeys(this.client.config.credentials, place.profile, this.#limits.keysKeptMs);
     this.#bucket = new S3Bucket(this.client, place, this.#limits);
+    const probe: Send = async (request) => this.#request("write", CREATE_ONLY_PROBE, request);
+    this.createOnly = place.isCreateOnly ? new CreateOnlyCheck(this.url, this.#bucket, probe) : undefined;
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     checkKey(key);
-    if (this.place.isCreateOnly) await this.#assertCreateOnly();
-    else if ((await this.head(key)) !== undefined) return "exists";
+    if (!(await this.#refusesOverwrite(key)) && (await this.head(key)) !== undefined) return "exists";
     const { idleMs, uploadBytesPerSecondMin } = this.#limits;
     const isLarge = bytes.length >= LARGE_BYTES;
     const bucket = isLarge ? (this.#largeUploads ??= this.#withoutIdleLimit()) : this.#bucket;
     const attemptMs = isLarge ? idleMs + Math.ceil((bytes.length / uploadBytesPerSecondMin) * 1000) : undefined;
-    return this.#operation("write", key, (signal, isRepeat) => bucket.put(key, bytes, signal, isRepeat), attemptMs);
+    const drawn = this.#options.entropy?.(WRITE_ID_BYTES);
+    const writeId = drawn && Buffer.from(drawn).toString("hex");
+    return bucket.put(key, bytes, async (request) => this.#request("write", key, request, attemptMs), writeId);
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
     checkKey(key);
-    return this.#operation("read", key, (signal) => this.#bucket.get(key, signal));
+    return this.#bucket.get(key, async (request) => this.#request("read", key, request));
   }
 
   async head(key: string): Promise<ObjectFacts | undefined> {
     checkKey(key);
-    return this.#operation("look up", key, (signal) => this.#bucket.head(key, signal));
+    return this.#bucket.head(key, async (request) => this.#request("look up", key, request));
   }
 
   async list(prefix: string, { after, most = Infinity }: ListRange = {}): Promise<StoredObject[]> {
@@ -94,7 +105,7 @@ export class S3ObjectStore implements ObjectStore {
     let from: string | undefined;
     do {
       const range = { from, after, most: Math.min(most, PAGE_KEYS_MAX) };
-      const page = await this.#operation("list", prefix, (signal) => this.#bucket.list(prefix, range, signal));
+      const page = await this.#request("list", prefix, (signal) => this.#bucket.list(prefix, range, signal));
       // A server that ignores `start-after` is slow, but not wrong.
       found.push(...page.objects.filter(({ key }) => isKey(key) && key > (after ?? "")));
       from = page.next;
@@ -104,17 +115,22 @@ export class S3ObjectStore implements ObjectStore {
 
   async delete(key: string): Promise<void> {
     checkKey(key);
-    await this.#operation("delete", key, (signal) => this.#bucket.delete(key, signal));
+    await this.#request("delete", key, (signal) => this.#bucket.delete(key, signal));
   }
 
   async now(): Promise<number> {
-    return this.#operation("get the time for", "", async (signal) => {
-      // Any reply has the time. A HEAD costs a twelfth of a LIST, but is followed by one if the object is missing.
-      if (this.#createOnly === undefined) await this.#bucket.list(CREATE_ONLY_PROBE, { most: 1 }, signal);
-      else await this.#bucket.head(CREATE_ONLY_PROBE, signal);
-      if (this.#serverMs === undefined) throw new NotS3Error("the reply has no Date");
-      return this.#serverMs;
-    });
+    let nowMs = 0;
+    const send: Send = async (request) =>
+      this.#request("get the time for", "", async (...attempt) => {
+        const reply = await request(...attempt);
+        if (this.#serverMs === undefined) throw new NotS3Error("the reply has no Date");
+        nowMs = this.#serverMs;
+        return reply;
+      });
+    // Any reply has the time. A HEAD costs a twelfth of a LIST, but is followed by one if the object is missing.
+    if (this.createOnly?.hasRun === true) await this.#bucket.head(CREATE_ONLY_PROBE, send);
+    else await send(async (signal) => this.#bucket.list(CREATE_ONLY_PROBE, { most: 1 }, signal));
+    return nowMs;
   }
 
   contentName(sha256: string): string {
@@ -131,8 +147,8 @@ export class S3ObjectStore implements ObjectStore {
     return new S3Bucket(client, this.place, this.#limits);
   }
 
-  /** Runs `work` within the limits on concurrency and time, and converts its errors to `AppError`. */
-  async #operation<T>(verb: string, key: string, work: Attempt<T>, attemptMs?: number): Promise<T> {
+  /** Makes one request within the limits on concurrency and time, and converts its errors to `AppError`. */
+  async #request<T>(verb: string, key: string, work: Attempt<T>, attemptMs?: number): Promise<T> {
     const { url, bucket } = this.place;
     const explain = (thrown: unknown, earlier: unknown): AppError =>
       s3Error(thrown, { verb, key, url, bucket, skewMs: this.#skewMs, earlier, ignoredProxy: ignoredProxy(url) });
@@ -140,36 +156,20 @@ export class S3ObjectStore implements ObjectStore {
     return this.#concurrency.run(async () => this.#retries.run(attempt, explain, attemptMs));
   }
 
-  /** Costs each process one request, or two for a new store. */
-  async #assertCreateOnly(): Promise<void> {
-    this.#createOnly ??= this.#writeTwice();
-    try {
-      await this.#createOnly;
-    } catch (error) {
-      this.#createOnly = undefined;
-      throw error;
-    }
-  }
-
-  /** Each write is retried on its own, since a store may throttle the second one. */
-  async #writeTwice(): Promise<void> {
-    const bytes = Buffer.from("Shows whether this store keeps the first of two writes.\n");
-    const put: Attempt<string> = async (signal) => this.#bucket.put(CREATE_ONLY_PROBE, bytes, signal);
-    for (let write = 0; write < 2; write++) {
-      if ((await this.#operation("write", CREATE_ONLY_PROBE, put)) === "exists") return;
-    }
-    throw new AppError(
-      "object-store-not-create-only",
-      `${this.url} overwrote an existing object despite If-None-Match`,
-      {
-        hint: "`patina checkpoint doctor` finds the setting for such a store, and says what it risks.",
-        details: { object: CREATE_ONLY_PROBE, store: this.url },
-      },
-    );
+  /** Whether the server can be relied on to keep an existing object. Throws if it cannot, and this key needs it. */
+  async #refusesOverwrite(key: string): Promise<boolean> {
+    if (this.createOnly === undefined) return false;
+    const isTolerant = this.#options.toleratesRace?.(key) === true;
+    // A write is only refused after a new test, since the server may have been repaired.
+    if (!this.createOnly.hasRun || (this.createOnly.fault !== undefined && !isTolerant)) await this.createOnly.run();
+    const { fault } = this.createOnly;
+    if (fault !== undefined && !isTolerant) throw fault;
+    return fault === undefined;
   }
 
   #onReply(dateMs: number | undefined): void {
     this.#serverMs = dateMs;
-    if (dateMs !== undefined && this.#wallMs !== undefined) this.#skewMs = this.#wallMs() - dateMs;
+    const { wallMs } = this.#options;
+    if (dateMs !== undefined && wallMs !== undefined) this.#skewMs = wallMs() - dateMs;
   }
 }

@@ -66,6 +66,16 @@ export function parseS3Url(text: string): S3Place {
   };
 }
 
+/** Sets parameters, and keeps the rest of the text as the operator wrote it. */
+export function withSettings(url: string, settings: Readonly<Record<string, string>>): string {
+  const [place = "", ...query] = url.split("?");
+  const kept = query
+    .join("?")
+    .split("&")
+    .filter((part) => part !== "" && !Object.hasOwn(settings, part.split("=")[0] ?? ""));
+  return `${place}?${[...kept, ...Object.entries(settings).map((pair) => pair.join("="))].join("&")}`;
+}
+
 /** Earlier releases left these parts out without a word, so checkpoints may lie in `place`. */
 function refuseIgnoredParts(url: URL, place: string): void {
   const used = new URL(url);

@@ -99,6 +99,11 @@ export async function makeStoreKey(store: ObjectStore, ring: KeyRing, entropy: E
   return (await findStoreKey(store, ring)) ?? recordStoreKey(store, ring, entropy, Buffer.from(entropy(32)), []);
 }
 
+/** Whether writing this object may create the store's key. Of two such writes at once, only one may succeed. */
+export function isFirstKeyRecord(object: string): boolean {
+  return object === recordName(1);
+}
+
 /** For a store in which no record opens. Returns the key of another process if that was faster. */
 export async function recordStoreKey(
   store: ObjectStore,

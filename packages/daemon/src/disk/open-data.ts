@@ -22,7 +22,7 @@ export async function openData(
   const credentials = security?.credentials;
   const { checkpoint } = config;
   const agentStore = checkpoint && (await AgentStore.open({ ...config, checkpoint }, log));
-  closing.add(() => agentStore?.watch.close());
+  closing.add(() => agentStore?.close());
   const objects = agentStore?.objects;
   const copy = await StandIn.ifNecessary(config.node_dir);
   closing.add(async () => copy?.remove());

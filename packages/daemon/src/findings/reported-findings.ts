@@ -137,6 +137,7 @@ export function watchFindings(
       "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
       "refused-checkpoint": () => checkpoints?.status.refusal,
+      "overwriting-store": () => agentStore?.createOnly.fault,
       "former-store": () => agentStore?.outdatedSetting,
       "ignored-proxy": () => agentStore?.ignoredProxy,
       "unrestorable-backup": () => checkpoints?.lostWrites.fault ?? checkpoints?.upkeep.fault,

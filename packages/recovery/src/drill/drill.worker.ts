@@ -5,6 +5,6 @@ import { drill } from "./drill.js";
 import type { DrillRequest } from "./drill-runner.js";
 
 answerOnce(async ({ store, keyFile, ...request }: DrillRequest) => {
-  const objects = await openStore({ store, keyFile });
+  const objects = await openStore({ store, keyFile }, { isForAgent: true });
   return drill({ ...request, objects, monotonicMs: () => systemNow().monotonicMs });
 });

@@ -1,7 +1,7 @@
 /** Finds a fleet's present store for a command, and opens it with the guards that the command's work needs. */
 import { AppError } from "@patina/base";
 import { arrivalAt, markOf, type ObjectStore, openObjectStore } from "@patina/checkpoint";
-import type { Fleet } from "@patina/operator";
+import { type Fleet, isSameStore } from "@patina/operator";
 import { openStore, type Patience, S3_LIMITS } from "../store/open-store.js";
 import type { StoreLocation } from "../store/store-setting.js";
 import { type AskedAgent, refuseForeignStore } from "./agents.js";
@@ -53,8 +53,11 @@ export async function locateFleetStore(
     });
   }
   const open = (url: string): ObjectStore => openObjectStore(url, { s3Limits: S3_LIMITS[patience] });
-  for (const other of fleet.successors?.[cluster] ?? [])
-    if (other.store !== store && (await hasReplaced(open(other.store), open(store)))) return other;
+  for (const other of fleet.successors?.[cluster] ?? []) {
+    if (other.store === store) continue;
+    // The same store with other parameters: the remembered ones are out of date.
+    if (isSameStore(other.store, store) || (await hasReplaced(open(other.store), open(store)))) return other;
+  }
   return { store, keyFile: fleet.checkpoint_key_file };
 }
 

@@ -17,6 +17,7 @@ import {
 } from "@patina/checkpoint";
 import type { Logger } from "@patina/telemetry";
 import { writeProbe } from "../checkpoints.js";
+import { CreateOnlyWatch } from "./create-only-watch.js";
 import { openStore, S3_LIMITS } from "./open-store.js";
 import { dropSettledNote, noteMove, type StoreConfig, type StoreLocation, storeLocationOf } from "./store-setting.js";
 import { StoreWatch } from "./store-watch.js";
@@ -30,6 +31,7 @@ const IMPATIENT = { s3Limits: S3_LIMITS.short };
 export class AgentStore implements CheckpointStorePort {
   readonly objects: CheckpointStore;
   readonly watch: StoreWatch;
+  readonly createOnly: CreateOnlyWatch;
   /** Changes with a move, so read it for each use. */
   readonly location: { store: string; keyFile: string | undefined };
   readonly #switching: SwitchingStore;
@@ -44,6 +46,7 @@ export class AgentStore implements CheckpointStorePort {
     this.location = { ...location };
     this.objects = this.#switching = new SwitchingStore(first, () => this.watch.doubt());
     this.watch = new StoreWatch({ keepKey: async () => this.#follow().then(async () => this.objects.keepKey()) }, log);
+    this.createOnly = new CreateOnlyWatch(this.objects, log);
   }
 
   /** Makes no request. */
@@ -55,6 +58,17 @@ export class AgentStore implements CheckpointStorePort {
     const first = await openAt(location, () => opened.watch.doubt());
     const opened: AgentStore = new AgentStore(config, location, first, log);
     return opened;
+  }
+
+  /** Begins the regular looks at the store. `others`: the node ids of the other running members. */
+  start(self: string, others: () => readonly string[]): void {
+    this.watch.start(() => 1 + others().length);
+    this.createOnly.start({ self, others });
+  }
+
+  close(): void {
+    this.watch.close();
+    this.createOnly.close();
   }
 
   /** Set while only the note of a move leads to the store. The note is lost with the disk. */
@@ -155,5 +169,5 @@ async function openAt(
   onKeyChanged: () => void,
   readsKeyLater = true,
 ): Promise<CheckpointStore> {
-  return openStore(location, { patience: "short", readsKeyLater, onKeyChanged });
+  return openStore(location, { patience: "short", readsKeyLater, onKeyChanged, isForAgent: true });
 }

@@ -34,6 +34,8 @@ interface Opening {
   readonly mayBeFormer?: boolean;
   /** An agent serves with a key file that cannot be read: each request fails until it is corrected. */
   readonly readsKeyLater?: boolean;
+  /** Agents go on with a store that has stopped respecting If-None-Match, and report it. Commands refuse to write there. */
+  readonly isForAgent?: boolean;
   /** A write has found that the record of the store's key is gone or changed. */
   readonly onKeyChanged?: () => void;
 }

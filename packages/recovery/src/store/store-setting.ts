@@ -17,6 +17,7 @@ import {
   readKeyRing,
   textOfKeyRing,
 } from "@patina/checkpoint";
+import { isSameStore } from "@patina/operator";
 import { removeDurably, writeSecret } from "@patina/system";
 import { z } from "zod";
 import type { CheckpointConfig } from "../config.js";
@@ -49,15 +50,19 @@ export interface StoreConfig {
 export async function storeLocationOf(config: StoreConfig): Promise<StoreLocation> {
   const { store, key_file: keyFile } = config.checkpoint;
   const note = await readNote(config);
-  if (note === undefined || !(note.store === store || note.replaces.includes(store))) return { store, keyFile };
-  if (note.key === null) return { store: note.store, keyFile: note.store === store ? keyFile : undefined };
+  const isSettled = note !== undefined && isSameStore(note.store, store);
+  if (note === undefined || !(isSettled || note.replaces.some((former) => isSameStore(former, store))))
+    return { store, keyFile };
+  // The operator may have changed a parameter since the move.
+  const present = isSettled ? store : note.store;
+  if (note.key === null) return { store: present, keyFile: isSettled ? keyFile : undefined };
   // The files that the operator delivers come first, since a rotation changes those.
   const keyring = config.gossip?.keyring;
   for (const path of [keyFile, keyring && join(dirname(keyring), note.key)]) {
     const ring = path === undefined ? undefined : await readKeyRing(path).catch(() => undefined);
-    if (ring !== undefined && keyFileNameOf(ring) === note.key) return { store: note.store, keyFile: path };
+    if (ring !== undefined && keyFileNameOf(ring) === note.key) return { store: present, keyFile: path };
   }
-  return { store: note.store, keyFile: beside(config, note.key) };
+  return { store: present, keyFile: beside(config, note.key) };
 }
 
 /** The note is written last, so an interruption changes nothing. */
@@ -72,8 +77,9 @@ export async function noteMove(config: StoreConfig, store: string, ring: KeyRing
 
 /** Deletes the note and its key file once the configuration says the same, so that no retired key stays on the disk. */
 export async function dropSettledNote(config: StoreConfig): Promise<void> {
-  const [note, { store, keyFile }] = [await readNote(config), await storeLocationOf(config)];
-  if (note?.store !== config.checkpoint.store || store !== note.store || keyFile !== config.checkpoint.key_file) return;
+  const [note, { keyFile }] = [await readNote(config), await storeLocationOf(config)];
+  if (note === undefined || !isSameStore(note.store, config.checkpoint.store)) return;
+  if (keyFile !== config.checkpoint.key_file) return;
   for (const name of [note.key ?? [], "store.json"].flat()) removeDurably(beside(config, name));
 }
 

@@ -19,6 +19,10 @@ export class SwitchingStore implements CheckpointStore {
     return this.#present.url;
   }
 
+  get createOnly(): CheckpointStore["createOnly"] {
+    return this.#present.createOnly;
+  }
+
   switchTo(next: CheckpointStore): void {
     this.#present = next;
   }

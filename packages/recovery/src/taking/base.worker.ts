@@ -3,4 +3,4 @@ import { answerOnce } from "@patina/system";
 import { openStore } from "../store/open-store.js";
 import { type BaseRequest, takeBase } from "./base.js";
 
-answerOnce(async (request: BaseRequest) => takeBase(await openStore(request), request));
+answerOnce(async (request: BaseRequest) => takeBase(await openStore(request, { isForAgent: true }), request));

@@ -1,0 +1,65 @@
+/** Tests whether a server respects If-None-Match, and remembers the result. A server may stop doing so at any time. */
+import { AppError } from "@patina/base";
+import { CREATE_ONLY_PROBE, type S3Bucket, type Send } from "./bucket.js";
+import { withSettings } from "./s3-url.js";
+
+const PROBE_BYTES = Buffer.from("Shows whether this store keeps the first of two writes.\n");
+
+export class CreateOnlyCheck {
+  readonly #url: string;
+  readonly #bucket: S3Bucket;
+  readonly #send: Send;
+  #running: Promise<void> | undefined;
+  #result: { readonly fault: AppError | undefined } | undefined;
+
+  constructor(url: string, bucket: S3Bucket, send: Send) {
+    this.#url = url;
+    this.#bucket = bucket;
+    this.#send = send;
+  }
+
+  /** Whether a test has finished, so that the store has the test's object. */
+  get hasRun(): boolean {
+    return this.#result !== undefined;
+  }
+
+  /** Set if the server overwrote an object in the last test that finished. */
+  get fault(): AppError | undefined {
+    return this.#result?.fault;
+  }
+
+  /** Costs one request, two if the store is new, and three if it is faulty. Throws as the store does, and then keeps the last result. */
+  async run(): Promise<void> {
+    this.#running ??= this.#writeTwice().finally(() => (this.#running = undefined));
+    return this.#running;
+  }
+
+  async #writeTwice(): Promise<void> {
+    for (let write = 0; write < 2; write++) {
+      if ((await this.#bucket.write(CREATE_ONLY_PROBE, PROBE_BYTES, this.#send)) === "created") continue;
+      this.#result = { fault: undefined };
+      return;
+    }
+    this.#result = { fault: this.#overwrites(await this.#likelyCause()) };
+  }
+
+  /** These credentials may have no right to read the bucket's settings. */
+  async #likelyCause(): Promise<string> {
+    const isVersioned = await this.#send(async (signal) => this.#bucket.isVersioned(signal)).catch(() => undefined);
+    if (isVersioned === undefined)
+      return ". Check whether the bucket has versioning, which makes Ceph ignore that header";
+    return isVersioned ? ". The likely cause is the bucket's versioning, which makes Ceph ignore that header" : "";
+  }
+
+  #overwrites(cause: string): AppError {
+    const accepting = withSettings(this.#url, { create_only: "0" });
+    return new AppError(
+      "object-store-not-create-only",
+      `${this.#url} overwrote an existing object despite If-None-Match${cause}`,
+      {
+        hint: `Add create_only=0 to the store's URL, and run one restore at a time. \`patina checkpoint doctor '${accepting}'\` tests that URL.`,
+        details: { object: CREATE_ONLY_PROBE, store: this.#url, accepting },
+      },
+    );
+  }
+}

@@ -1,0 +1,23 @@
+/** Which store an agent uses after a move, when its configuration changes. */
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { checkpointConfigSchema } from "../config.js";
+import { dropSettledNote, noteMove, type StoreConfig, storeLocationOf } from "./store-setting.js";
+
+test("the note of a move takes a URL with other parameters for the same store", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "patina-store-setting-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const naming = (store: string): StoreConfig => ({
+    node_dir: join(dir, "node"),
+    checkpoint: checkpointConfigSchema.parse({ store }),
+  });
+  await noteMove(naming("s3://former"), "s3://next", undefined);
+  const [outdated, settled] = [naming("s3://former?create_only=0"), naming("s3://next?create_only=0")];
+  await dropSettledNote(outdated);
+  expect((await storeLocationOf(outdated)).store).toBe("s3://next");
+  expect((await storeLocationOf(settled)).store).toBe("s3://next?create_only=0");
+  await dropSettledNote(settled);
+  expect(readdirSync(dir)).toEqual([]);
+});

@@ -3,7 +3,7 @@ import { EXIT } from "@patina/base";
 import { skipBecause } from "@patina/base/testing";
 import { API } from "@patina/contract";
 import { factsOfFleet, judgeFleet } from "@patina/health";
-import { agentCommand, buildRelease, type Fleet, hasRelease, LAST_RELEASE, until } from "@patina/testkit";
+import { agentCommand, buildRelease, type Fleet, hasRelease, type Host, LAST_RELEASE, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { listedPatina, startQuietFleet } from "../testing/fleets.js";
 import { expectRows, put } from "../testing/replicas.js";
@@ -87,11 +87,10 @@ test(
     await upgraded.stop();
     upgraded.command = agentCommand(upgraded.role, upgraded.config, fleet.installed);
     upgraded.launch();
-    await until(
-      () => `the old agent is refused: ${upgraded.lastWords()}`,
-      () => upgraded.log().includes("other-release"),
-      SOON.timeout,
-    );
+    // Only the agent that was dialed counts the refusal.
+    const hasRefused = async ({ client }: Host): Promise<boolean> =>
+      (await client.text("/metrics").catch(() => "")).includes('reason="other-release"');
+    await until("the stream is refused", async () => (await hasRefused(old)) || hasRefused(upgraded), SOON.timeout);
     await put(old, ["apart"]);
     await expect
       .poll(async () => (await fleet.patina("status")).status, { ...SOON, interval: 2000 })

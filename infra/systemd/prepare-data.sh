@@ -44,5 +44,8 @@ find "$data/" -xdev ! -user "$user" -exec chown -h "$user:" {} +
 if ! mountpoint -q "$store"; then
   adopt "$lib/private/patina-checkpoints" "$store" rename
   mkdir -p -m 750 "$store"
-  [ "$(stat -L -c %U "$store")" = "$user" ] || chown -R "$user:" "$store/"
+  # So do those of a setgid directory that its group may write to, because other users rely on that group.
+  if [ -z "$(find "$store/" -maxdepth 0 -perm -2070)" ]; then
+    [ "$(stat -L -c %U "$store")" = "$user" ] || chown -hR "$user:" "$store/"
+  fi
 fi

@@ -1,6 +1,8 @@
 /** The script with which the units give an agent its directories, and move the data of earlier releases there. */
 import { execFileSync } from "node:child_process";
 import {
+  chmodSync,
+  chownSync,
   existsSync,
   lstatSync,
   mkdirSync,
@@ -14,11 +16,12 @@ import {
 import { tmpdir, userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { needs } from "@patina/base/testing";
+import { needs, needsOtherUsers } from "@patina/base/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 const SCRIPT = fileURLToPath(new URL("../../infra/systemd/prepare-data.sh", import.meta.url));
 const [OLD, NEW] = ["private/patina/iad/node/state.db", "patina/iad/node/state.db"];
+const AS_ROOT = needsOtherUsers();
 let lib: string;
 
 beforeEach(() => void (lib = mkdtempSync(join(tmpdir(), "patina-lib-"))));
@@ -41,6 +44,18 @@ describe("before an agent starts", needs("mountpoint"), () => {
     prepare();
     for (const dir of ["patina/iad", "patina-checkpoints"])
       expect([readdirSync(join(lib, dir)), lstatSync(join(lib, dir)).mode & 0o777]).toEqual([[], 0o750]);
+  });
+
+  test("a store that is shared through a group keeps its owner and its group", AS_ROOT, () => {
+    const store = join(lib, "patina-checkpoints");
+    mkdirSync(store);
+    chownSync(store, 61_001, 61_000);
+    chmodSync(store, 0o2770);
+    prepare();
+    expect(lstatSync(store)).toMatchObject({ uid: 61_001, gid: 61_000 });
+    chmodSync(store, 0o2750);
+    prepare();
+    expect(lstatSync(store).uid).toBe(0);
   });
 
   test("data and checkpoints replace the links to them", () => {

@@ -9,10 +9,25 @@ const SEALING = `${CHECKPOINT}/sealing/sealing.test.ts`;
 const TAKING = `${CHECKPOINT}/checkpoint.test.ts`;
 const HISTORIES = "ops/sim/src/explore/checkpoints/checkpoints.test.ts";
 const STARTING = "packages/recovery/src/restoring/prepare-data-dir.test.ts";
+const DIRECTORY = `${CHECKPOINT}/file/shared-directory.test.ts`;
 const FENCE = `${STORE}/log/generation-fence.test.ts`;
 const DELTA = `${STORE}/proof/delta.test.ts`;
 
 export const PLANTED_CHECKPOINTS = [
+  {
+    name: "directory: the setgid bit alone shares a store",
+    file: `${CHECKPOINT}/file/access.ts`,
+    from: "const SHARING = 0o2070;",
+    to: "const SHARING = 0o2000;",
+    test: DIRECTORY,
+  },
+  {
+    name: "directory: root follows another user's symbolic link",
+    file: `${CHECKPOINT}/file/folder.ts`,
+    from: "openFolder(path, shown, OPEN_FOLDER | constants.O_NOFOLLOW)",
+    to: "openFolder(path, shown, OPEN_FOLDER)",
+    test: DIRECTORY,
+  },
   {
     name: "a delta starts from a later state",
     file: `${STORE}/files/delta.ts`,

@@ -10,6 +10,9 @@
  *   retention/        which checkpoints are kept         gc/           deleting the others, in two phases
  *   proof/            records of test restores           moving/       copying to another store, and marking the former one
  */
+export { isShared } from "./file/access.js";
+export { FileObjectStore } from "./file/file-object-store.js";
+export { shareDirectory, type Sharing } from "./file/share-directory.js";
 export { markDamaged } from "./gc/damage-marks.js";
 export { prune, type PruneReport } from "./gc/prune.js";
 export { isFutureDated, newestAt } from "./manifest/future-dated.js";
@@ -46,7 +49,13 @@ export { DEFAULT_LIMITS } from "./limits.js";
 export { type CheckpointFacts, chunkKeyOf, type Manifest, manifestHoldings } from "./manifest/manifest.js";
 export { MemoryObjectStore } from "./memory/memory-object-store.js";
 export type { ObjectStore } from "./object-store.js";
-export { type CheckpointStore, openCheckpointStore, openKeyRecords, openObjectStore } from "./open-object-store.js";
+export {
+  type CheckpointStore,
+  directoryOf,
+  openCheckpointStore,
+  openKeyRecords,
+  openObjectStore,
+} from "./open-object-store.js";
 export { type Proof, readProofs, recordProof } from "./proof/proof.js";
 export { RETENTION_POLICIES, type RetentionName } from "./retention/policy.js";
 export type { OnProgress, Progress } from "./progress.js";

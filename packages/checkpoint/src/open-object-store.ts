@@ -101,7 +101,8 @@ export function openKeyRecords(url: string): ObjectStore {
   return new FencedObjectStore(openObjectStore(url));
 }
 
-function directoryOf(url: string): string {
+/** Throws unless `url` names a directory. */
+export function directoryOf(url: string): string {
   const directory = pathOf(url);
   const [cutAt] = /[#?]/.exec(url) ?? [];
   if (cutAt === undefined) return directory;

@@ -1,6 +1,14 @@
 /** For the tests of all packages: malformed input for decoders, sizes of searches, a trace, and skipping tests that cannot run on this host. */
 export { fuzz, FUZZ_TEST, type Parser, searchOf } from "./fuzz.js";
 export { mutateBytes, randomBytes, weightMax, weightOf } from "./mutate-bytes.js";
-export { isInstalled, missingPrograms, needs, needsLinux, skipBecause, type SkipOptions } from "./needs.js";
+export {
+  isInstalled,
+  missingPrograms,
+  needs,
+  needsLinux,
+  needsOtherUsers,
+  skipBecause,
+  type SkipOptions,
+} from "./needs.js";
 export { sized } from "./sized.js";
 export { generateTrace } from "./trace.js";

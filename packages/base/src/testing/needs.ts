@@ -2,7 +2,7 @@
  * Skips tests that need a program which this host lacks. `npm test` must pass on a host with only Node and
  * Debian's base system. Its summary lists the missing programs.
  */
-import { accessSync, constants } from "node:fs";
+import { accessSync, constants, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
 /** Options for vitest's `test` and `describe`. ops/dev/summary-reporter.ts prints the reasons at the end of a run. */
@@ -25,6 +25,13 @@ export function needs(...programs: readonly string[]): SkipOptions {
 /** `what` names the part of Linux that the test uses, such as "/proc". */
 export function needsLinux(what: string): SkipOptions {
   return skipBecause(process.platform === "linux" ? undefined : `needs Linux, for ${what}`);
+}
+
+/** For a test that starts processes as other users, or gives files to them. Root of a user namespace may have no other ids. */
+export function needsOtherUsers(): SkipOptions {
+  const isRoot = process.platform === "linux" && process.geteuid?.() === 0;
+  const hasAllIds = isRoot && /^\s*0\s+0\s+4294967295\s*$/.test(readFileSync("/proc/self/uid_map", "utf8"));
+  return skipBecause(hasAllIds ? undefined : "needs root on Linux, to act as other users");
 }
 
 /** Skips the test if there is a reason. */

@@ -4,13 +4,15 @@
  * A create-only PUT writes `.tmp/<pid>-<n>`, calls fdatasync, links the file to its name, syncs the directory, and unlinks the
  * temporary file. link(2) fails if the name exists, which makes the write create-only, and a name never appears without its
  * complete content. Files that a killed process leaves in `.tmp` are never listed, and are deleted a day later.
+ *
+ * Hosts with different user ids share a store through the group of a setgid directory: see `access.ts`.
  */
 import type { Stats } from "node:fs";
 import { type FileHandle, link, open, readdir, readFile, stat, unlink } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { AppError, type ErrorCode, messageOf } from "@patina/base";
-import { isErrno, makeDirectory, syncPath, unlessAbsent } from "../restoring/durable-file.js";
+import { exists, isErrno, syncPath, unlessAbsent } from "../restoring/durable-file.js";
 import {
   checkKey,
   checkPrefix,
@@ -19,12 +21,19 @@ import {
   type ObjectStore,
   type StoredObject,
 } from "../object-store.js";
+import type { Access } from "./access.js";
+import { deniedHint } from "./denied-hint.js";
+import { accessOf, grant, inFolder } from "./folder.js";
 
-const TMP = ".tmp";
+export const TMP = ".tmp";
+/** If the store has a volume of its own, this directory is in it, and only root may read it. */
+export const LOST_AND_FOUND = "lost+found";
+/** `tryObjects` takes this many entries from each end of a folder, where the oldest and the newest are. */
+const TRIED_PER_END = 16;
 /** No write takes this long, so the process that began an older file has died. */
 const ABANDONED_AFTER_MS = 86_400_000;
 const HINTS: Readonly<Record<string, string>> = {
-  EACCES: "Let the user this process runs as read and write the directory.",
+  ELOOP: "Replace the symbolic link with the directory that it leads to.",
   ENOSPC: "Free space on the volume.",
   EROFS: "Mount the volume writable.",
   EPERM: "Use a file system with hard links: they are what makes a create atomic.",
@@ -59,17 +68,15 @@ export class FileObjectStore implements ObjectStore {
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
-    const path = this.#path(key);
-    return this.#named("write", key, async () => {
-      await makeDirectory(dirname(path));
-      const temporary = await this.#writeTemporary(bytes);
-      try {
-        await this.#tidyOnce(temporary);
-        return await linkIfAbsent(temporary, path);
-      } finally {
-        await unlink(temporary);
-      }
-    });
+    checkKey(key);
+    return this.#named("write", key, async () =>
+      inFolder(this.#root, key.split("/").slice(0, -1), async (folder) =>
+        this.#withTemporary(bytes, accessOf(folder), async (temporary) => {
+          await this.#tidyOnce(temporary);
+          return linkIfAbsent(temporary, join(folder.path, basename(key)));
+        }),
+      ),
+    );
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
@@ -116,7 +123,7 @@ export class FileObjectStore implements ObjectStore {
   async now(): Promise<number> {
     return this.#named("get the time for", "", async () => {
       try {
-        return await this.#timeOfNewFile();
+        return Math.floor(await this.#withTemporary(new Uint8Array(), undefined, modifiedAtMs));
       } catch (error) {
         if (this.#wallMs !== undefined && isErrno(error, "EROFS")) return Math.floor(this.#wallMs());
         throw error;
@@ -128,13 +135,41 @@ export class FileObjectStore implements ObjectStore {
     return sha256;
   }
 
-  async #timeOfNewFile(): Promise<number> {
-    const temporary = await this.#writeTemporary(new Uint8Array());
-    try {
-      return Math.floor((await stat(temporary)).mtimeMs);
-    } finally {
-      await unlink(temporary);
+  /** Throws unless this process can begin a write. Unlike a real write, it leaves no folder that would belong to this user. */
+  async tryWriting(): Promise<void> {
+    await this.#named("write", "", async () => this.#tryFolder(await this.#nearestFolder(TMP)));
+  }
+
+  /** Throws unless this process can read a sample of the objects under `folder`, and add others beside them. It leaves nothing. */
+  async tryObjects(folder: string): Promise<void> {
+    await this.#named("use", folder, async () => {
+      const nearest = await this.#nearestFolder(folder);
+      await (nearest === join(this.#root, folder) ? this.#tryTree(nearest) : this.#tryFolder(nearest));
+    });
+  }
+
+  /** The path of `folder`, or else of the existing folder in which it would be created. */
+  async #nearestFolder(folder: string): Promise<string> {
+    const path = join(this.#root, folder);
+    return folder === "." || (await exists(path)) ? path : this.#nearestFolder(dirname(folder));
+  }
+
+  async #tryTree(folder: string): Promise<void> {
+    await this.#tryFolder(folder);
+    const entries = (await readdir(folder, { withFileTypes: true })).filter(({ name }) => !name.startsWith("."));
+    entries.sort((a, b) => (a.name < b.name ? -1 : 1));
+    for (const entry of new Set([...entries.slice(0, TRIED_PER_END), ...entries.slice(-TRIED_PER_END)])) {
+      const path = join(folder, entry.name);
+      if (entry.isDirectory()) await this.#tryTree(path);
+      else if (entry.isFile()) await (await unlessAbsent(open(path, "r")))?.close();
     }
+  }
+
+  /** The dot keeps the file out of lists. */
+  async #tryFolder(folder: string): Promise<void> {
+    const { path, handle } = await this.#createFile(folder, ".trial-");
+    await handle.close();
+    await unlink(path);
   }
 
   /** All files under a folder. `folder` is empty or ends in a slash. */
@@ -142,31 +177,36 @@ export class FileObjectStore implements ObjectStore {
     const entries = await unlessAbsent(readdir(join(this.#root, folder), { withFileTypes: true }));
     const found: string[][] = [];
     for (const entry of entries ?? []) {
-      if (entry.name.startsWith(".")) continue;
+      if (entry.name.startsWith(".") || entry.name === LOST_AND_FOUND) continue;
       if (entry.isDirectory()) found.push(await this.#keysUnder(`${folder}${entry.name}/`));
       else if (entry.isFile()) found.push([folder + entry.name]);
     }
     return found.flat();
   }
 
-  /** O_EXCL avoids collisions, because processes in different containers may have the same pid. */
-  async #writeTemporary(bytes: Uint8Array): Promise<string> {
-    const folder = join(this.#root, TMP);
-    await makeDirectory(folder);
-    for (;;) {
-      const path = join(folder, `${process.pid}-${this.#written++}`);
-      const handle = await openNew(path);
-      if (handle === undefined) continue;
+  /** Runs `work` with a durable temporary file, which gets its final owner and mode before it can be linked. */
+  async #withTemporary<T>(
+    bytes: Uint8Array,
+    access: Access | undefined,
+    work: (temporary: string) => Promise<T>,
+  ): Promise<T> {
+    return inFolder(this.#root, [TMP], async (folder) => {
+      const { path, handle } = await this.#createFile(folder.path, "");
       try {
-        await handle.writeFile(bytes);
-        await handle.datasync();
-      } catch (error) {
-        await unlink(path);
-        throw error;
+        await fillAndClose(handle, bytes, access);
+        return await work(path);
       } finally {
-        await handle.close();
+        await unlink(path);
       }
-      return path;
+    });
+  }
+
+  /** O_EXCL avoids collisions, because processes in different containers may have the same pid. */
+  async #createFile(folder: string, prefix: string): Promise<{ path: string; handle: FileHandle }> {
+    for (;;) {
+      const path = join(folder, `${prefix}${process.pid}-${this.#written++}`);
+      const handle = await openNew(path);
+      if (handle !== undefined) return { path, handle };
     }
   }
 
@@ -192,7 +232,7 @@ export class FileObjectStore implements ObjectStore {
       return await work();
     } catch (error) {
       const code = error instanceof Error && "code" in error ? String(error.code) : "";
-      const hint = HINTS[code];
+      const hint = code === "EACCES" ? await deniedHint(this.#root) : HINTS[code];
       const message = `cannot ${verb} ${key || "the objects"} in ${this.url}: ${messageOf(error)}`;
       throw new AppError(CODES[code] ?? "object-store", message, {
         cause: error,
@@ -205,6 +245,21 @@ export class FileObjectStore implements ObjectStore {
 
 function factsOf({ size, mtimeMs }: Stats): ObjectFacts {
   return { bytes: size, modifiedAtMs: Math.floor(mtimeMs) };
+}
+
+async function modifiedAtMs(path: string): Promise<number> {
+  return (await stat(path)).mtimeMs;
+}
+
+/** fdatasync need not write an owner or a mode to disk. */
+async function fillAndClose(handle: FileHandle, bytes: Uint8Array, access: Access | undefined): Promise<void> {
+  try {
+    if (access !== undefined) await grant(handle, access);
+    await handle.writeFile(bytes);
+    await (access === undefined ? handle.datasync() : handle.sync());
+  } finally {
+    await handle.close();
+  }
 }
 
 async function openNew(path: string): Promise<FileHandle | undefined> {

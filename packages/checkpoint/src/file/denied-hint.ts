@@ -1,0 +1,51 @@
+/** The command that gives a user access to a store's directory. The steps are those of ops/guide/operate/shared-directory.md. */
+import { stat } from "node:fs/promises";
+import { userInfo } from "node:os";
+import { pathToFileURL } from "node:url";
+import { isShared, type Ownership } from "./access.js";
+
+const GUIDE = "ops/guide/operate/shared-directory.md";
+/** The guide's group, for a store that has none yet. */
+const GROUP = { name: "patina-store", id: 7946 } as const;
+
+interface User {
+  readonly name: string;
+  readonly isRoot: boolean;
+  readonly groups: readonly number[];
+}
+
+/** For a request of this process that the file system has refused. */
+export async function deniedHint(root: string): Promise<string> {
+  const user = { name: userName(), isRoot: process.geteuid?.() === 0, groups: process.getgroups?.() ?? [] };
+  return hintFor(user, root, await stat(root).catch(() => undefined));
+}
+
+function hintFor({ name, isRoot, groups }: User, root: string, directory: Ownership | undefined): string {
+  if (isRoot)
+    return `The file system treats root as another user, as NFS does with root_squash. Run this as a member of the store's group: see ${GUIDE}.`;
+  if (directory === undefined)
+    return `Create the directory, and let ${name} enter the directories above it. \`namei -l ${quoted(root)}\` shows their rights. See ${GUIDE}.`;
+  const share = (group: string | number): string =>
+    `patina checkpoint share ${quoted(pathToFileURL(root).href)} --group ${group}`;
+  const join = (group: string | number, id: number): string =>
+    `(getent group ${group} || groupadd --gid ${id} ${GROUP.name}) && usermod --append --groups ${group} ${quoted(name)}`;
+  const restart = "A new group takes effect when an agent restarts, or when a person logs in again";
+  const { gid } = directory;
+  if (!isShared(directory))
+    return `Share the directory through a group. As root, run \`${join(GROUP.name, GROUP.id)} && ${share(GROUP.name)}\`. ${restart}. Every host's agent needs that group, with the same id: see ${GUIDE}.`;
+  if (!groups.includes(gid))
+    return `The directory is shared through the group ${gid}, which this process lacks. As root, run \`${join(gid, gid)}\`. ${restart}.`;
+  return `Some files in the directory are not shared with its group. As root, run \`${share(gid)}\`.`;
+}
+
+function userName(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    return String(process.geteuid?.()); // A container's user may have no name.
+  }
+}
+
+function quoted(word: string): string {
+  return /^[\w%:./@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}

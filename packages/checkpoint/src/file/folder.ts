@@ -1,0 +1,159 @@
+/**
+ * Opens and creates the folders of a store, and gives new entries the access that `access.ts` has chosen.
+ *
+ * Other users can replace any name in a store while root works there. So root opens one folder after the other without following
+ * symbolic links, and names entries through the folder's descriptor in /proc, because Node has no openat(2).
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { constants, existsSync, type Stats } from "node:fs";
+import { type FileHandle, lstat, mkdir, open, rmdir, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { isErrno, makeDirectory, syncPath, unlessAbsent } from "../restoring/durable-file.js";
+import { type Access, accessIn, isShared, isWritableOnlyByRoot, modesOf } from "./access.js";
+
+export const DESCRIPTORS = "/proc/self/fd";
+const OPEN_FOLDER = constants.O_RDONLY | constants.O_DIRECTORY;
+/** The umask still applies. */
+const USUAL_FOLDER_MODE = 0o770;
+/** How file systems without owners, NFS with root squashing, and sandboxes refuse to change an owner or a mode. */
+const CANNOT_CHANGE = ["EPERM", "EACCES", "EINVAL", "ENOTSUP", "ENOSYS"];
+
+export interface Folder {
+  /** The path for system calls. For root it leads through `handle`. */
+  readonly path: string;
+  /** The path for messages. */
+  readonly name: string;
+  readonly stats: Stats;
+  readonly handle: FileHandle | undefined;
+}
+
+/** Runs `work` in the folder `names` below `root`. Missing folders are created first, and survive a power loss. */
+export async function inFolder<T>(
+  root: string,
+  names: readonly string[],
+  work: (folder: Folder) => Promise<T>,
+): Promise<T> {
+  const isRoot = process.geteuid?.() === 0 && existsSync(DESCRIPTORS);
+  const existing = isRoot ? undefined : await unlessAbsent(folderAt(join(root, ...names)));
+  if (existing !== undefined) return work(existing);
+  await makeDirectory(root);
+  let folder = isRoot ? await openFolder(root, root, OPEN_FOLDER) : await folderAt(root);
+  try {
+    for (const name of names) {
+      const parent = folder;
+      folder = (await unlessAbsent(enter(parent, name))) ?? (await create(parent, name));
+      await parent.handle?.close();
+    }
+    return await work(folder);
+  } catch (error) {
+    throw withFolderName(error, folder);
+  } finally {
+    await folder.handle?.close();
+  }
+}
+
+export function accessOf({ stats, handle }: Folder): Access | undefined {
+  return accessIn(stats, handle !== undefined);
+}
+
+/** Applies `access` to a file or folder that this process has just created, as far as the file system allows that. */
+export async function grant(handle: FileHandle, access: Access): Promise<void> {
+  const created = await handle.stat();
+  if (created.gid !== access.gid && process.geteuid?.() === 0) await ifAllowed(handle.chown(-1, access.gid));
+  // The rights of the folder's group must not go to another group.
+  const isSharing = access.isShared && (await handle.stat()).gid === access.gid;
+  const modes = modesOf({ ...access, isShared: isSharing });
+  await ifAllowed(handle.chmod(created.isDirectory() ? modes.folder : modes.file));
+  if (access.owner !== undefined) await ifAllowed(handle.chown(access.owner, -1));
+}
+
+async function folderAt(path: string): Promise<Folder> {
+  return { path, name: path, stats: await stat(path), handle: undefined };
+}
+
+async function openFolder(path: string, name: string, flags: number): Promise<Folder> {
+  const handle = await open(path, flags);
+  try {
+    return { path: `${DESCRIPTORS}/${handle.fd}`, name, stats: await handle.stat(), handle };
+  } catch (error) {
+    await handle.close();
+    throw error;
+  }
+}
+
+async function enter(parent: Folder, name: string): Promise<Folder> {
+  const [path, shown] = [join(parent.path, name), join(parent.name, name)];
+  if (parent.handle === undefined) return folderAt(path);
+  if (isWritableOnlyByRoot(parent.stats)) return openFolder(path, shown, OPEN_FOLDER);
+  try {
+    return await openFolder(path, shown, OPEN_FOLDER | constants.O_NOFOLLOW);
+  } catch (cause) {
+    if (!isErrno(cause, "ELOOP", "ENOTDIR") || !(await lstat(path)).isSymbolicLink()) throw cause;
+    const message = `${shown} is a symbolic link, which root does not follow in a store that other users can change`;
+    throw Object.assign(new Error(message, { cause }), { code: "ELOOP" });
+  }
+}
+
+async function create(parent: Folder, name: string): Promise<Folder> {
+  const access = accessOf(parent);
+  if (access === undefined || !(await createInChild(parent, name, access))) await createHere(parent, name, access);
+  await syncPath(parent.path);
+  return enter(parent, name);
+}
+
+/**
+ * A child process with the right umask and user creates the folder in one system call, so neither a crash nor another writer can find
+ * it with the wrong rights. This process cannot do that: its umask applies to all its threads, and under the units'
+ * `RestrictSUIDSGID=`, a later chmod(2) cannot keep the setgid bit. Returns false if the child has failed.
+ */
+async function createInChild({ path, handle }: Folder, name: string, access: Access): Promise<boolean> {
+  const script = `umask ${modesOf(access).umask} && exec mkdir -- "$0"`;
+  const target = join(handle === undefined ? path : `${DESCRIPTORS}/3`, name);
+  const user = access.owner === undefined ? {} : { uid: access.owner, gid: access.gid, env: {} };
+  try {
+    const child = spawn("/bin/sh", ["-c", script, target], {
+      ...user,
+      stdio: ["ignore", "ignore", "ignore", ...(handle === undefined ? [] : [handle.fd])],
+    });
+    return (await once(child, "exit"))[0] === 0;
+  } catch {
+    return false; // The caller tries it in this process, which also tells the cause.
+  }
+}
+
+async function createHere(parent: Folder, name: string, access: Access | undefined): Promise<void> {
+  const path = join(parent.path, name);
+  try {
+    await mkdir(path, USUAL_FOLDER_MODE);
+  } catch (error) {
+    if (isErrno(error, "EEXIST")) return;
+    throw error;
+  }
+  if (access === undefined) return;
+  const handle = await open(path, OPEN_FOLDER | constants.O_NOFOLLOW);
+  try {
+    await grant(handle, access);
+    if (!access.isShared || isShared(await handle.stat())) return;
+  } finally {
+    await handle.close();
+  }
+  // It would lock the other hosts out for good, whereas a failed write is repeated.
+  await rmdir(path);
+  throw new Error(`neither /bin/sh nor this process could create ${join(parent.name, name)} for the store's group`);
+}
+
+async function ifAllowed(change: Promise<void>): Promise<void> {
+  try {
+    await change;
+  } catch (error) {
+    if (!isErrno(error, ...CANNOT_CHANGE)) throw error;
+  }
+}
+
+/** Node's errors quote the path of the system call, and a path in /proc would tell the reader nothing. */
+export function withFolderName(error: unknown, { path, name }: Pick<Folder, "path" | "name">): unknown {
+  if (error instanceof Error && path !== name)
+    error.message = error.message.replaceAll(new RegExp(`${path}(?!\\d)`, "g"), () => name);
+  return error;
+}

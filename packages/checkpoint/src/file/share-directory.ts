@@ -1,0 +1,110 @@
+/**
+ * Gives an existing store to a group. Root runs this while agents write, so it changes only what it has opened without following a
+ * symbolic link. `chmod -R` cannot promise that: it looks at a name first, and changes it afterwards.
+ */
+import { constants, existsSync, type Stats } from "node:fs";
+import { type FileHandle, open, readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { AppError, messageOf } from "@patina/base";
+import { isErrno } from "../restoring/durable-file.js";
+import { MODES } from "./access.js";
+import { LOST_AND_FOUND, TMP } from "./file-object-store.js";
+import { DESCRIPTORS, withFolderName } from "./folder.js";
+
+/** Everything that Patina creates at the top of a store. */
+const TOP_FOLDERS = [TMP, "doctor", "moves", "sealing", "v1"];
+const OPEN_ENTRY = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK | constants.O_NOCTTY;
+const MODE_BITS = 0o7777;
+const NAMED_MAX = 3;
+const SPECIAL = "neither a file nor a directory";
+
+export interface Sharing {
+  /** The number of files and folders that had another group or mode. */
+  changed: number;
+  readonly skipped: { readonly path: string; readonly reason: string }[];
+}
+
+/** Keeps all owners, and removes the rights of other users. If it is interrupted, it can be run again. */
+export async function shareDirectory(root: string, gid: number): Promise<Sharing> {
+  if (!existsSync(DESCRIPTORS)) {
+    throw new AppError("object-store", `cannot share ${root} safely without ${DESCRIPTORS}`, {
+      hint: "Run this command on a Linux host that has the directory.",
+    });
+  }
+  const sharing: Sharing = { changed: 0, skipped: [] };
+  try {
+    const handle = await open(root, constants.O_RDONLY | constants.O_DIRECTORY);
+    try {
+      refuseOtherContent(root, await readdir(`${DESCRIPTORS}/${handle.fd}`));
+      await shareTree(handle, root, gid, sharing);
+    } finally {
+      await handle.close();
+    }
+  } catch (cause) {
+    throw cause instanceof AppError ? cause : failure(root, cause);
+  }
+  return sharing;
+}
+
+function isOfStore(name: string): boolean {
+  return name === TMP || !(name.startsWith(".") || name === LOST_AND_FOUND);
+}
+
+/** A mistyped path must not open somebody's files to the group. */
+function refuseOtherContent(root: string, names: readonly string[]): void {
+  const others = names.filter((name) => isOfStore(name) && !TOP_FOLDERS.includes(name));
+  if (others.length === 0) return;
+  const listed = others.toSorted().slice(0, NAMED_MAX).join(", ");
+  throw new AppError("bad-request", `${root} has entries that are not part of a store, such as ${listed}`, {
+    hint: "Nothing was changed. Check the URL, or move these entries out of the store's directory.",
+  });
+}
+
+/** A folder is changed before it is listed, so that entries which agents add meanwhile are shared too. */
+async function shareTree(handle: FileHandle, name: string, gid: number, sharing: Sharing): Promise<void> {
+  const stats = await handle.stat();
+  const reason = whySkipped(stats);
+  if (reason !== undefined) return void sharing.skipped.push({ path: name, reason });
+  const mode = stats.isDirectory() ? MODES.shared.folder : MODES.shared.file;
+  if (stats.gid !== gid || (stats.mode & MODE_BITS) !== mode) {
+    await handle.chown(-1, gid);
+    await handle.chmod(mode);
+    sharing.changed++;
+  }
+  if (!stats.isDirectory()) return;
+  const path = `${DESCRIPTORS}/${handle.fd}`;
+  for (const entry of await readdir(path, { withFileTypes: true })) {
+    if (!isOfStore(entry.name)) continue;
+    const childName = join(name, entry.name);
+    if (!entry.isFile() && !entry.isDirectory()) {
+      sharing.skipped.push({ path: childName, reason: entry.isSymbolicLink() ? "a symbolic link" : SPECIAL });
+      continue;
+    }
+    const child = await open(join(path, entry.name), OPEN_ENTRY).catch((error: unknown) => {
+      if (!isErrno(error, "ENOENT")) throw withFolderName(error, { path, name });
+    });
+    if (child === undefined) continue;
+    try {
+      await shareTree(child, childName, gid, sharing);
+    } finally {
+      await child.close();
+    }
+  }
+}
+
+function whySkipped(stats: Stats): string | undefined {
+  if (stats.isDirectory()) return undefined;
+  if (!stats.isFile()) return SPECIAL;
+  return stats.uid === 0 && stats.nlink > 1
+    ? "a file of root with another hard link, which may be anywhere"
+    : undefined;
+}
+
+function failure(root: string, cause: unknown): AppError {
+  const isDenied = isErrno(cause, "EACCES", "EPERM", "EROFS");
+  const hint = isDenied
+    ? "Run this command as root, where the directory is writable. If an NFS server squashes root, run it on that server."
+    : "Check that the directory exists and is mounted, and run this command again.";
+  const code = isDenied ? "object-store-access-denied" : "object-store";
+  return new AppError(code, `cannot share ${root}: ${messageOf(cause)}`, { cause, hint });
+}

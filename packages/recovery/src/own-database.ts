@@ -6,7 +6,7 @@ import { type Credentials, fingerprintsOf } from "@patina/security";
 import { type FleetMark, fleetMarkIn, markFleet } from "@patina/store";
 import type { Logger } from "@patina/telemetry";
 import type { RecoveryConfig } from "./config.js";
-import { answerWithin } from "./restoring/prepare-data-dir.js";
+import { answerWithin } from "./restoring/store-wait.js";
 
 /** An agent with data starts without its store. */
 const ANSWER_WITHIN_MS = 3000;

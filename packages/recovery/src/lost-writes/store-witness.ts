@@ -5,7 +5,7 @@
 import { Ranges } from "@patina/base";
 import { type ObjectStore, readLostWrites, readNewestManifests } from "@patina/checkpoint";
 import type { SqliteStore } from "@patina/store";
-import { answerWithin } from "../restoring/prepare-data-dir.js";
+import { answerWithin } from "../restoring/store-wait.js";
 import { newestNotedMs } from "../schedule/noted.js";
 
 /** A later answer costs a new database id, which is always safe. */

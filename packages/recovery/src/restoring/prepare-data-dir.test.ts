@@ -128,7 +128,10 @@ async function open(generation: number, manifest: Manifest | undefined): Promise
 
 const start = async (
   node: string,
-  more: { bootstrap?: boolean; store?: ObjectStore; lookWithinMs?: number } & Pick<Start, "generationAtSeeds"> = {},
+  more: { bootstrap?: boolean; store?: ObjectStore; lookWithinMs?: number } & Pick<
+    Start,
+    "generationAtSeeds" | "onWaiting"
+  > = {},
 ): Promise<number> =>
   prepareDataDir({
     ...more,
@@ -254,13 +257,13 @@ describe("a node without data", () => {
   });
 
   /** A store with a checkpoint, whose first two reads fail. */
-  async function failingStore(code: ErrorCode, read: "get" | "list" = "get"): Promise<ObjectStore> {
+  async function failingStore(code: ErrorCode, read: "get" | "list" = "get", hint?: string): Promise<ObjectStore> {
     write("live", 1, put("a"));
     await checkpointOf("live");
     let failures = 2;
     return new Proxy<ObjectStore>(objects, {
       get: (target, name: keyof ObjectStore) => {
-        if (name === read && failures-- > 0) throw new AppError(code, "no");
+        if (name === read && failures-- > 0) throw new AppError(code, "no", hint === undefined ? {} : { hint });
         const found = target[name];
         return typeof found === "function" ? found.bind(target) : found;
       },
@@ -271,6 +274,16 @@ describe("a node without data", () => {
     await start("lost", { store: await failingStore("object-store-unreachable") });
     expect(write("lost", 1)).toEqual(["a"]);
     expect(said.filter((message) => message.includes("waits for the store"))).toHaveLength(2);
+  });
+
+  test.each([
+    ["object-store-access-denied", "Share it.", /^Share it\.$/],
+    ["object-store-unreachable", "Start it.", /^Start it\. No seed has told/],
+    ["object-store-unreachable", undefined, /^No seed has told/],
+  ] as const)("keeps the store's own hint while it waits: %s, %s", async (code, hint, expected) => {
+    const hints: string[] = [];
+    await start("lost", { store: await failingStore(code, "get", hint), onWaiting: (wait) => hints.push(wait.hint) });
+    expect(hints).toEqual([expect.stringMatching(expected), expect.stringMatching(expected)]);
   });
 
   test.each([{ bootstrap: true }, { bootstrap: false }])(

@@ -11,7 +11,7 @@ import { copyFile } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { AppError, asAppError, messageOf } from "@patina/base";
+import { asAppError, messageOf } from "@patina/base";
 import {
   authoritiesOf,
   chainBytes,
@@ -55,6 +55,7 @@ import { refuseLoss } from "./refused-loss.js";
 import { salvageRefused } from "./refused-rows.js";
 import { mergeBranches, mergeRelayed } from "./restore-aside.js";
 import type { Restored } from "./restore-event.js";
+import { answerWithin, hintWhileWaiting } from "./store-wait.js";
 
 export interface Start {
   readonly objects: ObjectStore | undefined;
@@ -96,8 +97,6 @@ const ASK_SEEDS_AFTER_MS = 15_000;
 const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
 
 const FIRST_GENERATION = 1;
-const NO_SEED_HINT =
-  "No seed has told this node the region's generation. If a member runs, add it to gossip.seeds: the node then copies its data instead.";
 
 /**
  * Returns the generation for a node without data. Throws `data-dir-in-use`, `disk-full`, `checkpoint-damaged`, `store-foreign`, and
@@ -144,7 +143,7 @@ export async function prepareDataDir(start: Start): Promise<number> {
       if (atSeeds !== undefined && atSeeds >= named) return beginUnread(start, atSeeds, "empty", details);
       if (!needsStore)
         return beginUnread(start, present ?? FIRST_GENERATION, present === undefined ? "empty" : "as it is", details);
-      const hint = code === "object-store-moved" ? (asAppError(thrown).hint ?? "") : NO_SEED_HINT;
+      const hint = hintWhileWaiting(asAppError(thrown));
       say("cannot read checkpoints: this node has no usable data, and waits for the store", { ...details, hint });
       start.onWaiting?.({ ...details, hint });
       await delay(pauseMs);
@@ -193,15 +192,6 @@ async function generationOf(
 function unlessDamage(thrown: unknown): undefined {
   if (!isDamage(thrown)) throw thrown;
   return undefined;
-}
-
-export async function answerWithin<T>(answer: Promise<T>, ms: number | undefined, { url }: ObjectStore): Promise<T> {
-  if (ms === undefined) return answer;
-  const answered = new AbortController();
-  const late = delay(ms, undefined, { signal: answered.signal }).then(() => {
-    throw new AppError("object-store-timeout", `${url} has not answered within ${ms} ms`);
-  });
-  return Promise.race([answer, late]).finally(() => answered.abort());
 }
 
 function beginUnread(

@@ -6,8 +6,9 @@
  *   hosts/    the fleet's directory, the file for each host, enrolment, and installation
  *   check/    whether an agent could start on this host
  */
-export { type Finding } from "./check/finding.js";
+export { type Finding } from "./finding.js";
 export { apiOf, CLUSTER_NAME, FleetDir, type Machine } from "./hosts/fleet-dir.js";
+export { groupIdOf } from "./hosts/agent-user.js";
 export { enrol } from "./hosts/enrol.js";
 export { onlyInShell, readEnvironmentFile } from "./hosts/environment-file.js";
 export { type Installed, installMachine } from "./hosts/install.js";
@@ -15,7 +16,7 @@ export { machineFileOf, readMachineFile } from "./hosts/machine-file.js";
 export { beginRound, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "./hosts/rotation.js";
 export { createJoinToken, prepareSigner } from "./hosts/signers.js";
 export { watchStart } from "./hosts/start-watch.js";
-export { hasSystemd, installRegisterFlags, startService, unitsOf, USUAL } from "./hosts/systemd.js";
+export { createUser, hasSystemd, installRegisterFlags, startService, unitsOf, USUAL } from "./hosts/systemd.js";
 export { home, PROGRAMS } from "./programs.js";
 export {
   type AuthorityDir,

@@ -34,6 +34,7 @@ import {
 } from "./checkpoint-clusters.js";
 import { addCheckpointAdopt } from "./checkpoint-adopt.js";
 import { addCheckpointDoctor } from "./checkpoint-doctor.js";
+import { addCheckpointShare } from "./checkpoint-share.js";
 import { addCheckpointDrill, drill, info } from "./checkpoint-drill.js";
 import { addCheckpointExport } from "./checkpoint-export.js";
 import { addCheckpointKeys, noteKeyCopies } from "./checkpoint-keys.js";
@@ -81,6 +82,7 @@ export function addCheckpoint(program: Command): void {
   addCheckpointExport(checkpoint);
   addCheckpointPrune(checkpoint);
   addCheckpointDoctor(checkpoint);
+  addCheckpointShare(checkpoint);
   addCheckpointKeys(checkpoint);
   addCheckpointAdopt(checkpoint);
 }

@@ -11,6 +11,7 @@ import { DataDir } from "@patina/data-dir";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import {
   checkAgent,
+  createUser,
   enrol,
   type Finding,
   hasSystemd,
@@ -91,7 +92,9 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
     );
   }
   const doubts = useAgentsEnvironment(resolve(etc, `${cluster}.env`), hasSystemd() || !start);
-  const findings = [...doubts, ...(await checkAgent(config, process.env, "join"))];
+  const startsUnits = start && hasSystemd() && etc === USUAL.etc && data === USUAL.data;
+  if (startsUnits) createUser(); // The check tries the store as that user.
+  const findings = [...doubts, ...(await checkAgent(config, process.env, startsUnits ? "join-with-units" : "join"))];
   note(findingsText(config, findings).trimEnd());
   if (findings.some(({ level }) => level === "problem")) {
     process.exitCode = EXIT_CONFIG;

@@ -99,6 +99,7 @@ patina checkpoint info latest --region iad
 patina checkpoint export s3://bucket/patina iad.db --region iad --at latest
 patina checkpoint prune --region iad --yes
 patina checkpoint doctor s3://bucket/patina
+patina checkpoint share file:///mnt/store --group patina-store
 patina checkpoint keygen store.key --encrypt
 patina checkpoint rotate-key --fleet patina-fleet
 patina checkpoint rotate-key s3://bucket/patina --key-file store.key

@@ -2,9 +2,11 @@
  * Checks everything that an agent needs to start and to work, without starting it. Each part of the configuration is read on its own, so
  * that a mistake in one hides no other.
  */
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { useIdentity } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
-import { isOutage } from "@patina/checkpoint";
+import { DATABASE_FILE, isOutage } from "@patina/checkpoint";
 import { agentConfigSchema, loadConfig } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { globalConfigSchema } from "@patina/global";
@@ -13,17 +15,23 @@ import { regionalConfigSchema } from "@patina/regional";
 import { type Credentials, signIdentity } from "@patina/security";
 import { systemNow } from "@patina/system";
 import { z } from "zod";
-import { attempt, type Finding, note } from "./finding.js";
+import { userOfUnit } from "../hosts/agent-user.js";
+import { agentServiceOf, hasSystemd, USUAL } from "../hosts/systemd.js";
+import type { Trial } from "./directory-store.js";
+import { attempt, type Finding, note } from "../finding.js";
 import { checkAddress, checkOwnName, checkSeeds, checkStore, otherSeeds } from "./surroundings.js";
 import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.js";
 
 const { shape } = agentConfigSchema;
 
+/** `join-with-units`: the command starts the agent with systemd afterwards. */
+type Purpose = "check" | "join" | "join-with-units";
+
 /** For `join`, an outage of the store is only a note while a seed runs, since the agent then copies from the members. */
 export async function checkAgent(
   file: string,
   env: NodeJS.ProcessEnv,
-  purpose: "check" | "join" = "check",
+  purpose: Purpose = "check",
 ): Promise<readonly Finding[]> {
   /** Undefined if these parts have mistakes, which the check of the whole file reports. */
   const parts = <T>(schema: z.ZodType<T>): T | undefined => {
@@ -69,17 +77,30 @@ export async function checkAgent(
   if (store !== undefined) {
     const release = actAs(credentials);
     const isKnown = members !== undefined && (members.gossip.tls === undefined || credentials !== undefined);
-    const seeds = purpose === "join" && members !== undefined ? otherSeeds(members.gossip) : [];
+    const seeds = purpose !== "check" && members !== undefined ? otherSeeds(members.gossip) : [];
     const hasMembers = await isAnyRunning(seeds);
     const claimant = isKnown ? claimantOf(credentials) : undefined;
+    const hasData = data !== undefined && existsSync(join(data.node_dir, DATABASE_FILE));
+    const needsStore = !hasMembers && !hasData && store.checkpoint?.bootstrap === true;
+    const trial = (): Trial => trialOf(file, store.cluster.name, purpose, needsStore);
     await add("checkpoint store", async () =>
       hasMembers
-        ? checkStore({ ...store, ...data }, members, claimant, "none").catch(noteOutage)
-        : checkStore({ ...store, ...data }, members, claimant, "long"),
+        ? checkStore({ ...store, ...data }, members, claimant, "none", trial).catch(noteOutage)
+        : checkStore({ ...store, ...data }, members, claimant, "long", trial),
     );
     release();
   }
   return findings;
+}
+
+/** As whom a directory store is tried, and whether a refusal fails the check. `join` refuses no host whose agent could start. */
+function trialOf(file: string, cluster: string, purpose: Purpose, needsStore: boolean): Trial {
+  const isUnitsFile = resolve(file) === join(USUAL.etc, `${cluster}.toml`);
+  // Without systemd, `join` runs the agent itself.
+  const mayHaveUnit = isUnitsFile && process.geteuid?.() === 0 && (purpose === "check" || hasSystemd());
+  const user = mayHaveUnit ? userOfUnit(agentServiceOf(cluster)) : undefined;
+  if (purpose === "check") return { user, fails: user?.isInUse === true ? "always" : "never" };
+  return { user, fails: purpose === "join-with-units" && needsStore ? "if-stuck" : "never" };
 }
 
 /** Rethrows any other error. */

@@ -17,7 +17,7 @@ import {
 } from "@patina/security";
 import { parseSchema } from "@patina/store";
 import { readSqlFiles, systemNow } from "@patina/system";
-import { type Finding, note, problem } from "./finding.js";
+import { type Finding, note, problem } from "../finding.js";
 
 export function checkSchema({ schema }: Pick<DaemonConfig, "schema">): readonly Finding[] {
   if (schema === undefined) return [];

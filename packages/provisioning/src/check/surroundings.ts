@@ -16,7 +16,8 @@ import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
 import { openStore, type Patience, storeLocationOf } from "@patina/recovery";
 import { addressesOfName, isLoopback, parseAddress, whyUnreachable } from "@patina/system";
-import { type Finding, note, problem } from "./finding.js";
+import { checkDirectoryStore, type Trial } from "./directory-store.js";
+import { type Finding, note, problem } from "../finding.js";
 
 const PEER_TIMEOUT_MS = 3000;
 
@@ -76,24 +77,27 @@ export async function checkStore(
   members: Members | undefined,
   claimant: Claimant | undefined,
   patience: Patience,
+  trial: () => Trial,
 ): Promise<readonly Finding[]> {
   if (checkpoint === undefined) return [note("checkpoint store", "there is none, so a lost region cannot be restored")];
   const { retention } = checkpoint;
   const { store, keyFile } = await storeLocationOf({ node_dir, checkpoint, gossip: members?.gossip });
   const objects = await openStore({ store, keyFile }, { patience });
-  if (store.startsWith("file:") && !existsSync(fileURLToPath(store))) {
-    const hint = "Create it on a volume that all agents of the cluster share.";
-    return [problem("checkpoint store", `checkpoint.store: ${store} does not exist`, hint)];
-  }
-  await objects.list(`${cluster.name}/`);
-  const standing = claimant && (await standingOf(objects, cluster.name, claimant));
-  if (standing === "foreign") throw foreignStore(objects, cluster.name);
-  // In a directory, a check by root would leave folders that the agent cannot write to.
-  const rights =
-    standing === "own" && store.startsWith("s3:") ? await checkRights(objects, cluster.name, retention) : [];
-  const proxy = ignoredProxy(store);
-  const unused = proxy === undefined ? [] : [note("checkpoint store", proxy)];
-  return [...unused, ...rights, ...(members === undefined ? [] : await checkShared(objects, members))];
+  const examine = async (): Promise<readonly Finding[]> => {
+    await objects.list(`${cluster.name}/`);
+    const standing = claimant && (await standingOf(objects, cluster.name, claimant));
+    if (standing === "foreign") throw foreignStore(objects, cluster.name);
+    const rights =
+      standing === "own" && store.startsWith("s3:") ? await checkRights(objects, cluster.name, retention) : [];
+    const proxy = ignoredProxy(store);
+    const unused = proxy === undefined ? [] : [note("checkpoint store", proxy)];
+    return [...unused, ...rights, ...(members === undefined ? [] : await checkShared(objects, members))];
+  };
+  if (!store.startsWith("file:")) return examine();
+  const directory = fileURLToPath(store);
+  if (existsSync(directory)) return checkDirectoryStore(directory, cluster.name, trial(), examine);
+  const hint = "Create it on a volume that all agents share, as ops/guide/operate/shared-directory.md shows.";
+  return [problem("checkpoint store", `checkpoint.store: ${store} does not exist`, hint)];
 }
 
 /** Tries what the agent will do. Where it may not delete, one small object stays. */

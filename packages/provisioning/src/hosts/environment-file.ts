@@ -3,7 +3,7 @@
  * but has neither `export` nor comments after a value. systemd takes these without a word, so each such line is named.
  */
 import { isUtf8 } from "node:buffer";
-import { type Finding, note } from "../check/finding.js";
+import { type Finding, note } from "../finding.js";
 
 export type Variables = Readonly<Record<string, string>>;
 

@@ -8,6 +8,7 @@ import { loadConfig } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { syncTreeToDisk, writePublic, writeSecret } from "@patina/system";
 import { home } from "../programs.js";
+import { hasUser, USER } from "./agent-user.js";
 import type { Directories } from "./install.js";
 import { type Patience, watchStart } from "./start-watch.js";
 import { dropInText, writingKeys, writtenDirs } from "./unit-paths.js";
@@ -17,10 +18,23 @@ const UNITS = "/etc/systemd/system";
 const PACKAGED_UNITS = "/lib/systemd/system";
 /** The directories that the units name. */
 export const USUAL: Directories = { etc: "/etc/patina", data: "/var/lib/patina" };
-const USER = "patina";
 
 export function hasSystemd(): boolean {
   return existsSync("/run/systemd/system");
+}
+
+/** Creates the user of the units, unless a package has done that. */
+export function createUser(): void {
+  try {
+    if (!hasUser()) execFileSync("useradd", ["--system", USER]);
+  } catch (cause) {
+    const hint = "Run this as root.";
+    throw new AppError("config-invalid", `cannot create the user ${USER}: ${messageOf(cause)}`, { cause, hint });
+  }
+}
+
+export function agentServiceOf(cluster: string): string {
+  return cluster === GLOBAL_CLUSTER ? "patina-global.service" : `patina-regional@${cluster}.service`;
 }
 
 /** Whether the host runs a registrar, and whether its flags have just changed. */
@@ -80,7 +94,7 @@ function unitOf(name: string, instance: string, start: readonly string[]): Unit 
 
 /**
  * Starts the host's units, now and after each boot, and returns when the agent has started. A running agent loads new keys itself, so only
- * a new configuration restarts it. Needs root. Throws `not-ready` if the agent waits too long for its store; all units then start after it.
+ * a new configuration restarts it. Needs root, and the user of `createUser`. Throws `not-ready` if the agent waits too long for its store; all units then start after it.
  */
 export async function startService(
   cluster: string,
@@ -101,7 +115,6 @@ export async function startService(
   try {
     const hasNewPaths = installDropIn(agent, dropInText(written, [dirname(process.execPath), resolve(home)]));
     const units = unitsOf(cluster, { ...changes, isNew: changes.isNew || hasNewPaths });
-    if (!hasUser()) execFileSync("useradd", ["--system", USER]);
     giveToGroup(etc, Number(execFileSync("id", ["--group", USER], { encoding: "utf8" })));
     for (const dir of written)
       if (!existsSync(dir)) execFileSync("install", ["-d", "-m750", "-o", USER, "-g", USER, dir]);
@@ -139,15 +152,6 @@ function installDropIn(service: string, text: string): boolean {
   const before = existsSync(path) ? readFileSync(path, "utf8") : text;
   writePublic(path, text);
   return before !== text;
-}
-
-function hasUser(): boolean {
-  try {
-    execFileSync("id", [USER], { stdio: "ignore" });
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 /** The agent's group may read configurations and keys. `join` writes them as root, with any umask. */

@@ -15,6 +15,10 @@ export const writingKeys = z.looseObject({
 const IN_A_HOME = /^\/(home|root|run\/user)(\/|$)/;
 const TEMPORARY = /^(\/var)?\/tmp(\/|$)/;
 
+export function isHiddenByUnits(path: string): boolean {
+  return IN_A_HOME.test(path) || TEMPORARY.test(path);
+}
+
 /** The directories that the agent writes to. A restore renames the node's directory, and so needs the one above. */
 export function writtenDirs({ node_dir: nodeDir, checkpoint, api, corrosion }: z.infer<typeof writingKeys>): string[] {
   const sockets = [/^unix:(.+)/.exec(api.local?.address ?? "")?.[1], corrosion?.admin_socket];
@@ -25,7 +29,6 @@ export function writtenDirs({ node_dir: nodeDir, checkpoint, api, corrosion }: z
 
 /** `programs` are the directories of Node and of Patina. */
 export function dropInText(written: readonly string[], programs: readonly string[]): string {
-  const isHidden = (path: string): boolean => IN_A_HOME.test(path) || TEMPORARY.test(path);
   const line = (key: string, paths: readonly string[], prefix = ""): string[] =>
     paths.map((path) => `${key}=${JSON.stringify(prefix + path).replaceAll("%", "%%")}`);
   return [
@@ -35,13 +38,13 @@ export function dropInText(written: readonly string[], programs: readonly string
     "[Service]",
     ...line(
       "ReadWritePaths",
-      written.filter((path) => !isHidden(path)),
+      written.filter((path) => !isHiddenByUnits(path)),
       "-",
     ),
     // An empty file system takes the place of the home directories, and shows only these.
     ...([...written, ...programs].some((path) => IN_A_HOME.test(path)) ? ["ProtectHome=tmpfs"] : []),
-    ...line("BindPaths", written.filter(isHidden)),
-    ...line("BindReadOnlyPaths", programs.filter(isHidden)),
+    ...line("BindPaths", written.filter(isHiddenByUnits)),
+    ...line("BindReadOnlyPaths", programs.filter(isHiddenByUnits)),
     "",
   ].join("\n");
 }

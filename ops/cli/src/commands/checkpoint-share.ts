@@ -1,0 +1,30 @@
+/** `patina checkpoint share URL --group GROUP`: lets a group read and write a store's directory, and nobody else but the owners. */
+import { EXIT } from "@patina/base";
+import { directoryOf, shareDirectory, type Sharing } from "@patina/checkpoint";
+import { groupIdOf } from "@patina/provisioning";
+import type { Command } from "commander";
+import { type OutputFormat, print } from "../output.js";
+import { outputOption } from "./output-option.js";
+
+export function addCheckpointShare(checkpoint: Command): void {
+  checkpoint
+    .command("share")
+    .description("let a group read and write a store's directory, and close it to other users; run this as root")
+    .argument("<url>", "file:///directory")
+    .requiredOption("--group <group>", "the name or id of the group that agents and operators are members of")
+    .addOption(outputOption())
+    .action(share);
+}
+
+async function share(url: string, { group, output }: { group: string; output: OutputFormat }): Promise<void> {
+  const [directory, gid] = [directoryOf(url), groupIdOf(group)];
+  const sharing = await shareDirectory(directory, gid);
+  print(output, { directory, gid, ...sharing }, () => textOf(directory, gid, sharing));
+  if (sharing.skipped.length > 0) process.exitCode = EXIT.findings;
+}
+
+function textOf(directory: string, gid: number, { changed, skipped }: Sharing): string {
+  const lines = skipped.map(({ path, reason }) => `skipped ${path}: it is ${reason}\n`);
+  const entries = changed === 1 ? "1 entry was" : `${changed} entries were`;
+  return `${lines.join("")}${directory} is shared with the group ${gid}; ${entries} changed\n`;
+}

@@ -1,0 +1,103 @@
+/** Checks a `file:` store as the agent's user. What root may do there says nothing about the agent. */
+import { opendirSync, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { AppError, asAppError, messageOf } from "@patina/base";
+import { FileObjectStore, isShared } from "@patina/checkpoint";
+import { type AgentUser, asUser } from "../hosts/agent-user.js";
+import { isHiddenByUnits } from "../hosts/unit-paths.js";
+import { type Finding, note, problem } from "../finding.js";
+
+const WHAT = "checkpoint store";
+/** Unless this directory is a mount or is shared, the units give it to the agent's user at each start. */
+const UNITS_OWN_STORE = "/var/lib/patina-checkpoints";
+
+export interface Trial {
+  /** Root acts as this user. Without one, the store is tried as the user of this process. */
+  readonly user: AgentUser | undefined;
+  /**
+   * When a refusal is a problem. Otherwise it is a note.
+   *
+   *   always     the agent is known to run as this user
+   *   if-stuck   the agent has no other source of data, so it would wait until somebody changes the directory's rights
+   *   never      the agent may run as another user, or can start without its store
+   */
+  readonly fails: "always" | "if-stuck" | "never";
+}
+
+/** `examine` reads the store as for any other kind. Its other errors are thrown. */
+export async function checkDirectoryStore(
+  directory: string,
+  cluster: string,
+  { user, fails }: Trial,
+  examine: () => Promise<readonly Finding[]>,
+): Promise<readonly Finding[]> {
+  if (user === undefined && process.geteuid?.() === 0) return examine();
+  if (user !== undefined && isGivenToAgent(directory)) return examine();
+  const obstacle = user && (await whyNotTried(directory, user));
+  if (obstacle !== undefined) return [...(await examine()), note(WHAT, obstacle)];
+  const asAgent = async <T>(work: () => Promise<T>): Promise<T> => (user === undefined ? work() : asUser(user, work));
+  const findings = await examine().catch(async (thrown: unknown) => {
+    // An NFS server may refuse root, and accept the agent.
+    if (user === undefined || !isDenied(thrown)) throw thrown;
+    return asAgent(examine);
+  });
+  const files = new FileObjectStore(directory);
+  const atStart = await errorOf(asAgent(async () => files.tryWriting()));
+  const error = atStart ?? (await errorOf(asAgent(async () => files.tryObjects(`v1/${cluster}`))));
+  if (error === undefined) return findings;
+  const text = `as ${user === undefined ? "this user" : `the user ${user.name}`}, ${error.message}`;
+  // An agent restores from a read-only store, and a full or unreachable one may recover.
+  const isRefused = errnoOf(error) === "EACCES";
+  const isUnmounted = isRefused && mayBeUnmounted(directory);
+  const isStuck = atStart !== undefined && !isUnmounted;
+  if (isRefused && (fails === "always" || (fails === "if-stuck" && isStuck)))
+    return [...findings, problem(WHAT, text, error.hint)];
+  const mount = "If a volume belongs at this empty directory, mount it first.";
+  const hint = isUnmounted ? `${mount} ${error.hint ?? ""}` : error.hint;
+  return [...findings, { ...note(WHAT, text), hint }];
+}
+
+async function whyNotTried(directory: string, user: AgentUser): Promise<string | undefined> {
+  const untried = `it was not tried as the user ${user.name}`;
+  try {
+    const error = await asUser(user, async () => errorOf(Promise.resolve(directory).then(statSync)));
+    const isBound = error !== undefined && isHiddenByUnits(directory);
+    return isBound ? `${untried}, who reaches ${directory} only from within the agent's unit` : undefined;
+  } catch (thrown) {
+    return `${untried}: ${messageOf(thrown)}`; // Root of a user namespace may be unable to change its ids.
+  }
+}
+
+function isGivenToAgent(directory: string): boolean {
+  if (resolve(directory) !== UNITS_OWN_STORE) return false;
+  const stats = statSync(directory);
+  return !isShared(stats) && !isMounted(directory);
+}
+
+function isMounted(directory: string): boolean {
+  return statSync(directory).dev !== statSync(dirname(directory)).dev;
+}
+
+/** A mount point that still waits for its volume is empty, and belongs to root. The agent's unit may mount it. */
+function mayBeUnmounted(directory: string): boolean {
+  try {
+    const entries = opendirSync(directory);
+    const isEmpty = entries.readSync() === null;
+    entries.closeSync();
+    return isEmpty && !isMounted(directory) && !isShared(statSync(directory));
+  } catch {
+    return false; // Only a mounted volume refuses root.
+  }
+}
+
+async function errorOf(work: Promise<unknown>): Promise<AppError | undefined> {
+  return work.then(() => undefined, asAppError);
+}
+
+function errnoOf({ cause }: AppError): unknown {
+  return cause instanceof Error && "code" in cause ? cause.code : undefined;
+}
+
+function isDenied(thrown: unknown): boolean {
+  return thrown instanceof AppError && thrown.code === "object-store-access-denied";
+}

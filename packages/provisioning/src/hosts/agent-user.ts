@@ -1,0 +1,76 @@
+/** Finds the user that systemd runs an agent as, and lets a command of root act as that user. */
+import { spawnSync } from "node:child_process";
+import { AppError, must } from "@patina/base";
+
+export const USER = "patina";
+/** A directory service may not answer. */
+const LOOKUP_WITHIN_MS = 20_000;
+const NUMBER = /^\d{1,10}$/;
+
+export interface AgentUser {
+  readonly name: string;
+  readonly uid: number;
+  readonly gid: number;
+  readonly groups: readonly number[];
+}
+
+export interface UnitUser extends AgentUser {
+  /** The unit is enabled or running, so the agent is known to run as this user. */
+  readonly isInUse: boolean;
+}
+
+/** Undefined if the program is missing or fails. */
+function outputOf(program: string, ...args: string[]): string | undefined {
+  const { status, stdout } = spawnSync(program, args, { encoding: "utf8", timeout: LOOKUP_WITHIN_MS });
+  return status === 0 ? stdout.trim() : undefined;
+}
+
+export function hasUser(): boolean {
+  return outputOf("id", USER) !== undefined;
+}
+
+/** `group` is a name or a number. Throws `bad-request` for an unknown name. */
+export function groupIdOf(group: string): number {
+  const id = findGroup(group);
+  if (id !== undefined) return id;
+  throw new AppError("bad-request", `this host has no group ${group}`, {
+    hint: "Create the group as ops/guide/operate/shared-directory.md shows, or give its number.",
+  });
+}
+
+function findGroup(group: string): number | undefined {
+  const id = NUMBER.test(group) ? group : outputOf("getent", "group", "--", group)?.split(":")[2];
+  return id === undefined ? undefined : Number(id);
+}
+
+/** The user of a unit with its drop-ins, or `patina` if the unit is not installed. Undefined for root, and for a user that does not exist. */
+export function userOfUnit(service: string): UnitUser | undefined {
+  const keys = "LoadState,UnitFileState,ActiveState,User,Group,SupplementaryGroups";
+  const shown = outputOf("systemctl", "show", `--property=${keys}`, "--", service) ?? "";
+  const valueOf = (key: string): string => new RegExp(`^${key}=(.*)$`, "m").exec(shown)?.[1] ?? "";
+  const name = valueOf("LoadState") === "loaded" ? valueOf("User") || "root" : USER;
+  const [[uid = 0] = [], [ownGid = 0] = [], groups = []] = ["-u", "-g", "-G"].map((flag) =>
+    outputOf("id", flag, "--", name)?.split(" ").map(Number),
+  );
+  if (uid === 0) return undefined;
+  const idsOf = (key: string): number[] => (valueOf(key).match(/\S+/g) ?? []).flatMap((it) => findGroup(it) ?? []);
+  const [gid = ownGid] = idsOf("Group");
+  const isInUse = valueOf("UnitFileState") === "enabled" || valueOf("ActiveState").startsWith("activ");
+  return { name, uid, gid, groups: [...groups, ...idsOf("SupplementaryGroups")], isInUse };
+}
+
+/** Needs root. The ids apply to the whole process, so nothing else may run until `work` has ended. */
+export async function asUser<T>({ uid, gid, groups }: AgentUser, work: () => Promise<T>): Promise<T> {
+  const ownGid = must(process.getegid?.(), "a group id");
+  const ownGroups = must(process.getgroups?.(), "groups");
+  process.setgroups?.([...groups]);
+  try {
+    process.setegid?.(gid);
+    process.seteuid?.(uid);
+    return await work();
+  } finally {
+    process.seteuid?.(0);
+    process.setegid?.(ownGid);
+    process.setgroups?.(ownGroups);
+  }
+}

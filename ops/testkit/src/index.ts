@@ -34,6 +34,8 @@ export { playInSandbox } from "./sandbox/play-in-sandbox.js";
 export { cutPower, needsPowerCuts, PowerDisk } from "./sandbox/power-disk.js";
 export { runInSandbox, sandboxed, whyNoSandbox } from "./sandbox/sandbox.js";
 export { isFakeTimeInstalled, WrongClock } from "./sandbox/wrong-clock.js";
+export { needsSystemdHosts, SystemdHosts } from "./systemd/systemd-hosts.js";
+export type { SystemdHost } from "./systemd/systemd-host.js";
 export { startBrowser } from "./tools/browser.js";
 export { startConsul } from "./tools/consul.js";
 export { startEnvoy } from "./tools/envoy.js";

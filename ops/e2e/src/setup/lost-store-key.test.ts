@@ -55,3 +55,13 @@ test("a deleted key is missed, until the fleet names another store", async () =>
   await fleet.init(["iad"], { checkpoints: `file://${fleet.dir}/other`, locations: {} });
   expect(await hostConfig()).not.toContain("key_file");
 });
+
+test("a deleted key is still missed after the store's URL has got another parameter", async () => {
+  const bucket = "s3://bucket/patina?endpoint=http://127.0.0.1:9";
+  await fleet.init(["iad"], { checkpoints: bucket, locations: {} });
+  fleet.keys.prepare(openObjectStore(bucket).url, newKeyRing("encrypted", newBytes));
+  fleet.adoptKey(openObjectStore(bucket).url);
+  rmSync(fleet.keys.path);
+  await fleet.init(["iad"], { checkpoints: `${bucket}&create_only=0`, locations: {} });
+  await expect(hostConfig()).rejects.toMatchObject({ code: "sealing-mismatch" });
+});

@@ -12,7 +12,7 @@ import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { type KeyRing, openObjectStore } from "@patina/checkpoint";
 import { formatAddress } from "@patina/endpoints";
-import { type Fleet, type FleetAgent, GLOBAL_CLUSTER } from "@patina/operator";
+import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
 import { checkpointConfigSchema } from "@patina/recovery";
 import { memberNameOf } from "@patina/security";
 import { readJsonFile, removeDurably, writePublic } from "@patina/system";
@@ -142,7 +142,7 @@ export class FleetDir {
       this.keys.adopt(store); // `fleet init` was interrupted, and no host uses the store yet.
       return prepared;
     }
-    if (present !== undefined || sealed !== store) return present;
+    if (present !== undefined || !isSameStore(sealed, store)) return present;
     throw new AppError("sealing-mismatch", `${this.keys.path} is missing, and it is the key of ${store}`, {
       hint: `Copy it back from your backup, or from a host's checkpoint-*.json. To go on without a key, delete the line "sealed_store" in ${join(this.dir, "fleet.json")}.`,
     });

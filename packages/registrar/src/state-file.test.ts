@@ -1,3 +1,4 @@
+/** The files in which the registrar remembers things stay readable after an upgrade. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,3 +1,4 @@
+/** The file of silent members stays readable after an upgrade. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,3 +1,4 @@
+/** The observer tells right shares of traffic from wrong ones, and stays cheap for large apps. */
 import { expect, test } from "vitest";
 import type { Host } from "../fleet/host.js";
 import type { Machine } from "../fleet/machines.js";

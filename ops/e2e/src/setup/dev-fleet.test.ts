@@ -168,6 +168,7 @@ describe("the guide's examples run as printed", () => {
     for (const command of ["cat", "echo", "echo"]) await terminal.next(command);
     for (const command of ["schema apply", "exec", "verify"]) await terminal.next(`npx patina ${command}`);
     expect(await terminal.next("npx patina apps resolve")).toMatch(/syd +t-1 +started/);
+    await terminal.next("npx patina schema show");
     expect(page.left).toEqual([]);
   });
 

@@ -91,7 +91,7 @@ export class SchemaTable {
       await this.#insert(id);
       if (way === "--from regions") this.#rows.push([id, "body", "old"]);
       const result = await this.#fleet.patina("region", ...this.#argumentsOf(way), ...this.#target);
-      expectPlan(result, this.#notes(), way === "--from regions" ? this.#rows.length : undefined);
+      expectPlan(result, await this.#notes(), way === "--from regions" ? this.#rows.length : undefined);
       if (way === "--from regions") await this.#takeCheckpoint();
     }
     await this.expectRunning();
@@ -140,11 +140,15 @@ export class SchemaTable {
     return kind === "wider" && !this.#isApplied ? "note" : "warning";
   }
 
-  #notes(): string[] {
-    return [...this.#kinds].flatMap(([{ name }, kind]) => {
+  /** Commands name a router by the beginning of its node id. */
+  async #notes(): Promise<string[]> {
+    const notes = [...this.#kinds].map(async ([host, kind]) => {
       const severity = this.#severityOf(kind);
-      return severity === undefined ? [] : `${severity} ${name} ${DIFFERENCES[kind]}`;
+      if (severity === undefined) return [];
+      const name = host.role === "global" ? (await host.client.call(API.getDigest)).node.slice(0, 8) : host.name;
+      return `${severity} ${name} ${DIFFERENCES[kind]}`;
     });
+    return (await Promise.all(notes)).flat();
   }
 
   #argumentsOf(way: Exclude<Way, "empty disk">): string[] {

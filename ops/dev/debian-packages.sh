@@ -13,6 +13,7 @@ packages=(python3 make g++ sqlite3 curl jq strace fiu-utils iproute2 nftables fa
   postgresql-client         # psql
   postgresql                # the answers that the PostgreSQL listener must give
   python3-psycopg libpostgresql-jdbc-java default-jdk-headless golang-go golang-github-jackc-pgx-v4-dev # its drivers
+  acl                       # a store that is shared through default ACLs
   debootstrap               # the system of hosts that boot systemd
   zsh fish                  # shells that complete the command
   chromium libnss3-tools)   # a browser, and certutil for its authorities

@@ -20,6 +20,7 @@ export interface Access {
 
 /** The setgid bit, and all rights for the group. */
 const SHARING = 0o2070;
+const WRITABLE_BY_GROUP = 0o020;
 const WRITABLE_BY_GROUP_OR_OTHERS = 0o022;
 
 export const MODES = {
@@ -30,6 +31,14 @@ export const MODES = {
 /** The setgid bit alone is not enough, because every directory inherits it from its parent. */
 export function isShared({ mode }: Ownership): boolean {
   return (mode & SHARING) === SHARING;
+}
+
+/**
+ * Whether a folder's default ACL seems to have set the mode of an entry that root has just created. Root's usual umask removes the group's
+ * right to write, and a default ACL overrides the umask. Tightening that mode would shut out the users whom the ACL names.
+ */
+export function followsDefaultAcl({ mode }: Ownership): boolean {
+  return (mode & WRITABLE_BY_GROUP) !== 0;
 }
 
 /** Undefined if the entry belongs to this process, and its umask decides. */

@@ -8,9 +8,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants, existsSync, type Stats } from "node:fs";
 import { type FileHandle, lstat, mkdir, open, rmdir, stat } from "node:fs/promises";
-import { join } from "node:path";
-import { isErrno, makeDirectory, syncPath, unlessAbsent } from "../restoring/durable-file.js";
-import { type Access, accessIn, isShared, isWritableOnlyByRoot, modesOf } from "./access.js";
+import { basename, dirname, join } from "node:path";
+import { exists, isErrno, makeDirectory, syncPath, unlessAbsent } from "../restoring/durable-file.js";
+import { type Access, accessIn, followsDefaultAcl, isShared, isWritableOnlyByRoot, modesOf } from "./access.js";
 
 export const DESCRIPTORS = "/proc/self/fd";
 const OPEN_FOLDER = constants.O_RDONLY | constants.O_DIRECTORY;
@@ -37,6 +37,7 @@ export async function inFolder<T>(
   const isRoot = process.geteuid?.() === 0 && existsSync(DESCRIPTORS);
   const existing = isRoot ? undefined : await unlessAbsent(folderAt(join(root, ...names)));
   if (existing !== undefined) return work(existing);
+  if (await isMissingFromSharedFolder(root)) return inFolder(dirname(root), [basename(root), ...names], work);
   await makeDirectory(root);
   let folder = isRoot ? await openFolder(root, root, OPEN_FOLDER) : await folderAt(root);
   try {
@@ -53,6 +54,13 @@ export async function inFolder<T>(
   }
 }
 
+/** Whether `path` does not exist yet, and the nearest folder above it is shared. A store that is created there must be shared too. */
+async function isMissingFromSharedFolder(path: string): Promise<boolean> {
+  if (await exists(path)) return false;
+  const parent = await unlessAbsent(stat(dirname(path)));
+  return parent === undefined ? isMissingFromSharedFolder(dirname(path)) : isShared(parent);
+}
+
 export function accessOf({ stats, handle }: Folder): Access | undefined {
   return accessIn(stats, handle !== undefined);
 }
@@ -60,12 +68,16 @@ export function accessOf({ stats, handle }: Folder): Access | undefined {
 /** Applies `access` to a file or folder that this process has just created, as far as the file system allows that. */
 export async function grant(handle: FileHandle, access: Access): Promise<void> {
   const created = await handle.stat();
+  if (access.isShared || !followsDefaultAcl(created)) await setGroupAndMode(handle, created, access);
+  if (access.owner !== undefined) await ifAllowed(handle.chown(access.owner, -1));
+}
+
+async function setGroupAndMode(handle: FileHandle, created: Stats, access: Access): Promise<void> {
   if (created.gid !== access.gid && process.geteuid?.() === 0) await ifAllowed(handle.chown(-1, access.gid));
   // The rights of the folder's group must not go to another group.
   const isSharing = access.isShared && (await handle.stat()).gid === access.gid;
   const modes = modesOf({ ...access, isShared: isSharing });
   await ifAllowed(handle.chmod(created.isDirectory() ? modes.folder : modes.file));
-  if (access.owner !== undefined) await ifAllowed(handle.chown(access.owner, -1));
 }
 
 async function folderAt(path: string): Promise<Folder> {

@@ -1,5 +1,5 @@
 /** A store's directory, used by real processes with different users, groups and umasks. */
-import { execFile } from "node:child_process";
+import { execFile, spawnSync } from "node:child_process";
 import {
   chmodSync,
   chownSync,
@@ -15,7 +15,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { needsOtherUsers } from "@patina/base/testing";
+import { needs, needsOtherUsers } from "@patina/base/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { shareDirectory } from "./share-directory.js";
 
@@ -105,6 +105,14 @@ describe("a setgid directory that its group may write to", needsOtherUsers(), ()
     ]);
   });
 
+  test.each([FIRST, ROOT])("passes its rights on to a store that user $uid creates below it", async (user) => {
+    makeStore(0, GROUP, 0o2770);
+    store = join(store, "new/store");
+    expect(await as(user, 'put("v1/iad/a")')).toBe("created");
+    expect(rightsOf(store)).toBe(`${user.uid}:${GROUP} 2770`);
+    expect(await as(SECOND, '[await get("v1/iad/a"), await put("v1/fra/b")]')).toEqual(["v1/iad/a", "created"]);
+  });
+
   test("is also shared on a host without mkdir", async () => {
     makeStore(0, GROUP, 0o2770);
     expect(await as({ ...FIRST, path: dir }, 'put("v1/iad/a")')).toBe("created");
@@ -140,6 +148,15 @@ describe("any other directory", needsOtherUsers(), () => {
     await as(ROOT, 'store.now().then(() => put("v1/iad/a"))');
     expect(rightsInStore()).toEqual(["61001:61001 600", "61001:61001 700"]);
     expect(await as(FIRST, '[await get("v1/iad/a"), await put("v1/iad/b")]')).toEqual(["v1/iad/a", "created"]);
+  });
+
+  test("keeps the rights that a default ACL gives, when root writes there", needs("setfacl"), async ({ skip }) => {
+    makeStore(FIRST.uid, FIRST.uid, 0o700);
+    const acl = `u:${SECOND.uid}:rwx,d:u:${FIRST.uid}:rwx,d:u:${SECOND.uid}:rwx`;
+    if (spawnSync("setfacl", ["-m", acl, store]).status !== 0) skip("this file system has no ACLs");
+    expect(await as(ROOT, 'put("v1/iad/a")')).toBe("created");
+    for (const user of [FIRST, SECOND]) expect(await as(user, 'get("v1/iad/a")')).toBe("v1/iad/a");
+    expect(await as(STRANGER, 'get("v1/iad/a")')).toMatchObject({ code: "object-store-access-denied" });
   });
 
   test.each([".tmp", "v1", "v1/iad"])("does not lead root elsewhere through a link at %s", async (name) => {

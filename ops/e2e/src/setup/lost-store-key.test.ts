@@ -65,3 +65,11 @@ test("a deleted key is still missed after the store's URL has got another parame
   await fleet.init(["iad"], { checkpoints: `${bucket}&create_only=0`, locations: {} });
   await expect(hostConfig()).rejects.toMatchObject({ code: "sealing-mismatch" });
 });
+
+test("a directory of 0.4.0 misses its key once it has written a host file", async () => {
+  fleet.keys.adopt(store);
+  expect(fleet.read().sealed_store).toBeUndefined();
+  expect(await hostConfig()).toContain("key_file");
+  rmSync(fleet.keys.path);
+  await expect(hostConfig()).rejects.toMatchObject({ code: "sealing-mismatch" });
+});

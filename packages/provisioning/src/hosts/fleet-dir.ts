@@ -118,14 +118,16 @@ export class FleetDir {
     return { regions: byRegion, global: agentsIn(GLOBAL_CLUSTER), checkpoints, ...key, identity: this.operator };
   }
 
+  /** Also records that the store has a key, so that `storeKey` can tell a lost key from none. */
   write(plan: FleetPlan): void {
-    writePublic(join(this.dir, "fleet.json"), `${JSON.stringify(plan, undefined, 2)}\n`);
+    const sealed = existsSync(this.keys.path) ? plan.checkpoints : plan.sealed_store;
+    writePublic(join(this.dir, "fleet.json"), `${JSON.stringify({ ...plan, sealed_store: sealed }, undefined, 2)}\n`);
   }
 
   /** Makes the key that was prepared for the fleet's store the present one. `store` is the URL in its normal form. */
   adoptKey(store: string): void {
     this.keys.adopt(store);
-    if (existsSync(this.keys.path)) this.write({ ...this.read(), sealed_store: store });
+    this.write(this.read());
   }
 
   /**
@@ -139,10 +141,12 @@ export class FleetDir {
     const [present, prepared] = [this.keys.present(), this.keys.prepared(store)];
     if (prepared !== undefined && prepared.names !== present?.names) {
       if (machines.length + retired.length > 0) throw unadoptedKey(this, checkpoints, this.keys.pathFor(store));
-      this.keys.adopt(store); // `fleet init` was interrupted, and no host uses the store yet.
+      this.adoptKey(store); // `fleet init` was interrupted, and no host uses the store yet.
       return prepared;
     }
-    if (present !== undefined || !isSameStore(sealed, store)) return present;
+    const isRecorded = isSameStore(sealed, checkpoints);
+    if (present !== undefined && !isRecorded) this.write(this.read()); // Version 0.4.0 does not record it.
+    if (present !== undefined || !isRecorded) return present;
     throw new AppError("sealing-mismatch", `${this.keys.path} is missing, and it is the key of ${store}`, {
       hint: `Copy it back from your backup, or from a host's checkpoint-*.json. To go on without a key, delete the line "sealed_store" in ${join(this.dir, "fleet.json")}.`,
     });

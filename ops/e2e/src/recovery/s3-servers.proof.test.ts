@@ -219,6 +219,8 @@ describe("a bucket of Ceph whose settings change", ceph, () => {
     await writeAndStore(fleet, written);
     await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
     await untilStatus(fleet, 7);
+    const checked = await fleet.patina("config", "check", fleet.host("iad-1").config);
+    expect([checked.status, checked.stdout + checked.stderr]).toEqual([0, expect.stringContaining("If-None-Match")]);
     expect(await fleet.patina(...RESTORE)).toSatisfy(failure("create_only=0"));
 
     const [, accepting = ""] = must(/`patina fleet init --checkpoints '(\S+)'`/.exec(printed) ?? undefined, printed);

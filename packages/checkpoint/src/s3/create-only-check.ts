@@ -57,7 +57,7 @@ export class CreateOnlyCheck {
       "object-store-not-create-only",
       `${this.#url} overwrote an existing object despite If-None-Match${cause}`,
       {
-        hint: `Add create_only=0 to the store's URL, and run one restore at a time. \`patina checkpoint doctor '${accepting}'\` tests that URL.`,
+        hint: `Add create_only=0 to the store's URL, and run one restore at a time. \`patina checkpoint doctor '${accepting}'\` tests that URL, and a restore takes it as \`--store\`.`,
         details: { object: CREATE_ONLY_PROBE, store: this.#url, accepting },
       },
     );

@@ -82,7 +82,7 @@ export async function checkStore(
   if (checkpoint === undefined) return [note("checkpoint store", "there is none, so a lost region cannot be restored")];
   const { retention } = checkpoint;
   const { store, keyFile } = await storeLocationOf({ node_dir, checkpoint, gossip: members?.gossip });
-  const objects = await openStore({ store, keyFile }, { patience });
+  const objects = await openStore({ store, keyFile }, { patience, isForAgent: true });
   const examine = async (): Promise<readonly Finding[]> => {
     await objects.list(`${cluster.name}/`);
     const standing = claimant && (await standingOf(objects, cluster.name, claimant));
@@ -91,7 +91,15 @@ export async function checkStore(
       standing === "own" && store.startsWith("s3:") ? await checkRights(objects, cluster.name, retention) : [];
     const proxy = ignoredProxy(store);
     const unused = proxy === undefined ? [] : [note("checkpoint store", proxy)];
-    return [...unused, ...rights, ...(members === undefined ? [] : await checkShared(objects, members))];
+    // The agent runs with such a store, and `patina status` reports it, so it must not keep a host from joining.
+    const { fault } = objects.createOnly ?? {};
+    const overwriting = fault === undefined ? [] : [{ ...note("checkpoint store", fault.message), hint: fault.hint }];
+    return [
+      ...unused,
+      ...overwriting,
+      ...rights,
+      ...(members === undefined ? [] : await checkShared(objects, members)),
+    ];
   };
   if (!store.startsWith("file:")) return examine();
   const directory = fileURLToPath(store);

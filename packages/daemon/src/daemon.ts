@@ -284,8 +284,7 @@ export class Daemon {
     const { findings } = this.#parts;
     const files = new SalvageFiles(this.#dataDir.path, this.store.cluster.name, () => findings.look());
     findings.watch("salvaged-rows", () => files.fault);
-    // Regions publish the rows of the global tier again, so none of them is worth a reminder.
-    if (this.#parts.fleet.role === "regional") findings.watch("rolled-back-rows", () => files.reminder);
+    findings.watch("rolled-back-rows", () => files.reminder);
     // Not even the first answer may say that all is well.
     if ((files.fault ?? files.reminder) !== undefined) findings.look();
     return files;

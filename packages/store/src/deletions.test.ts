@@ -106,7 +106,7 @@ test("a rollback salvages a deletion whose tombstone is gone, but not a row that
   while (store.maintain(100));
   write(store, "remembered", 4000, true);
   for (const each of [store, earlier]) each.close();
-  salvage(path, earlier.holdings(), file, restored);
+  salvage(path, earlier.holdings(), file, { restored });
   const lines = readFileSync(file, "utf8").trim().split("\n");
   expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([
     { values: { id: "remembered" }, deleted: true },

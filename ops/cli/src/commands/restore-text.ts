@@ -35,6 +35,9 @@ function ownTablesText({ ownTables }: RestorePlan): string[] {
     Object.keys(kept).length === 0
       ? "keep no table of your own: no router that answers and no intact checkpoint has a copy of one"
       : `keep your own tables, with these rows: ${countsText(kept)}`,
+    ...(Object.keys(kept).length === 0
+      ? []
+      : ["put aside any later writes to those tables, so pause their writers first"]),
     ...(lost.length === 0 ? [] : [`LOSE your tables ${lost.join(", ")}: no copy of them is left`]),
     ...(damage === undefined ? [] : [`give up any of your rows that only a damaged checkpoint has: ${damage}`]),
   ];

@@ -35,8 +35,12 @@ test("rebuilding the index keeps a user's table, with rows that no checkpoint ha
   writeFileSync(file, (await patina("schema", "show", "--global", "--sql")) + domains);
   await patina("schema", "apply", file, "--global");
   const { client } = fleet.host("global-1");
-  const body = ["INSERT INTO domains VALUES ('example.com', 443, x'00ff')"];
+  const body = [
+    "INSERT INTO domains VALUES ('example.com', 443, x'00ff')",
+    "INSERT INTO domains (name) VALUES ('gone')",
+  ];
   await client.request("/v1/transactions", { method: "POST", body });
+  await client.transact(["DELETE FROM domains WHERE name = 'gone'"]);
 
   const { status, stderr } = await fleet.patina("region", "restore", "--global", "--from", "regions");
   expect([status, stderr]).toEqual([0, expect.stringContaining("keep your own tables, with these rows: domains 1")]);
@@ -44,4 +48,20 @@ test("rebuilding the index keeps a user's table, with rows that no checkpoint ha
     ["example.com", "443", "X'00FF'"],
   ]);
   expect(await client.request("/v1/schema")).toMatchObject({ history: [{ version: 1 }] });
+  expect(await client.request("/v1/salvage")).toEqual({ files: [] });
+}, 120_000);
+
+test("a user's global row that a rollback takes back is reported, and can be replayed", async () => {
+  const { client } = fleet.host("global-1");
+  await patina("checkpoint", "create", "--global");
+  await client.transact(["INSERT INTO domains (name) VALUES ('late.example')"]);
+  await patina("region", "rollback", "--global", "--to", "latest");
+  const remedy = /`patina (salvage list --region global[^`]+)`/.exec((await fleet.patina("status")).stdout)?.[1] ?? "";
+  expect(remedy).toBe("salvage list --region global --rollback 3");
+  expect(await patina(...remedy.split(" "))).toMatch(/^[^\n]*\ndomains +\S+[^\n]*\n$/);
+  await patina("salvage", "replay", "--global", "--rollback", "3");
+  expect((await client.query("SELECT name FROM domains ORDER BY 1")).rows.flat()).toEqual([
+    "example.com",
+    "late.example",
+  ]);
 }, 120_000);

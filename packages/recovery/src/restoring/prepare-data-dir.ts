@@ -46,6 +46,8 @@ import {
   quarantineDataDir,
 } from "@patina/checkpoint";
 import { DataDir, type Wait } from "@patina/data-dir";
+import { GLOBAL_CLUSTER } from "@patina/operator";
+import { INDEX_TABLES } from "@patina/placement";
 import { generationIn, keepDroppedRows, revokedIn, revokeIn, salvage } from "@patina/store";
 import { newNodeId, whyUnreachable } from "@patina/system";
 import { adoptChain } from "./adopt-chain.js";
@@ -433,7 +435,9 @@ function salvageInto(nodeDir: string, since: Manifest, say: Start["say"], restor
   const path = join(nodeDir, "salvage.ndjson");
   if (!existsSync(database)) return;
   try {
-    const rows = salvage(database, manifestHoldings(since), path, restored);
+    // The regions publish the index again, so only the users' own global rows can be lost.
+    const except = since.cluster === GLOBAL_CLUSTER ? INDEX_TABLES : [];
+    const rows = salvage(database, manifestHoldings(since), path, { restored, except });
     say("saved the rows that the checkpoint lacks", { rows, file: "salvage.ndjson" });
   } catch (thrown) {
     // The database itself is kept, so an unreadable one must not block the recovery.

@@ -17,7 +17,7 @@ export async function salvageRefused(
     try {
       const chain = await readChain(objects, cluster, checkpoint);
       const rows = await restoreAside({ objects, chain, prefix: `${database}.refused-` }, (refused) =>
-        salvage(refused, parseHoldings(holdings), join(dirname(database), file), database),
+        salvage(refused, parseHoldings(holdings), join(dirname(database), file), { restored: database }),
       );
       say("saved the rows of a refused checkpoint", { rows, file });
     } catch (thrown) {

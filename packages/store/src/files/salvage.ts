@@ -15,10 +15,10 @@ import {
   type SqlValue,
   valueToJson,
 } from "@patina/base";
-import { Database } from "@patina/sqlite";
+import { Database, type PreparedStatement } from "@patina/sqlite";
 import { moveDurably } from "@patina/system";
 import { Origins } from "../log/origins.js";
-import { decodeBody, decodeKey, decodeState, encodeKey } from "../rows/row-codec.js";
+import { decodeBody, decodeKey, decodeState, encodeKey, type RowChange } from "../rows/row-codec.js";
 import { readTombstone } from "../rows/tombstones.js";
 import { Quarantine } from "../log/quarantine.js";
 import { horizonOf } from "../log/tombstone-collector.js";
@@ -47,33 +47,65 @@ export interface SalvagedRow {
 
 const PART_BYTES = 1 << 20;
 
+export interface SalvageOptions {
+  /**
+   * The database that replaces this one. Only it shows deletions that the old one has forgotten. A row that it has with the same stamp is not
+   * lost, although its version is not held: a rebuilt index copies the users' rows in that way.
+   */
+  readonly restored?: string | undefined;
+  /** Tables that are left out, because their rows will be written again. */
+  readonly except?: readonly string[];
+}
+
+type IsLost = (table: Table, row: RowChange) => boolean;
+
 /**
  * Writes the rows that `path` has beyond `since` to the file `toPath`, and returns their number. Whenever this is
- * interrupted, `toPath` is either complete or unchanged. Only the `restored` database shows deletions that `path` has forgotten.
+ * interrupted, `toPath` is either complete or unchanged.
  */
-export function salvage(path: string, since: Holdings, toPath: string, restored?: string): number {
+export function salvage(path: string, since: Holdings, toPath: string, options: SalvageOptions = {}): number {
   const part = `${toPath}.part`;
   rmSync(part, { force: true });
   const file = openSync(part, "wx", 0o600);
-  const rows = writeBeyond(path, since, file, restored);
+  const rows = writeBeyond(path, since, file, options);
   moveDurably(part, toPath);
   return rows;
 }
 
-function writeBeyond(path: string, since: Holdings, file: number, restored: string | undefined): number {
+function writeBeyond(path: string, since: Holdings, file: number, { restored, except = [] }: SalvageOptions): number {
+  let successor: Database | undefined;
   try {
+    successor = restored === undefined ? undefined : new Database(restored, { readonly: true, fileMustExist: true });
     let rows = 0;
-    const take = (lines: readonly SalvagedRow[]): void => {
+    const take = (all: readonly SalvagedRow[]): void => {
+      const lines = all.filter(({ table }) => !except.includes(table));
       if (lines.length > 0) writeWhole(file, `${lines.map((line) => JSON.stringify(line)).join("\n")}\n`);
       rows += lines.length;
     };
-    forEachBeyond(path, since, take);
+    forEachBeyond(path, since, take, successor && isMissingIn(successor));
     if (restored !== undefined) forEachForgotten(path, restored, take);
     fsyncSync(file);
     return rows;
   } finally {
+    successor?.close();
     closeSync(file);
   }
+}
+
+/** Returns a test for whether `db` lacks exactly this state of a row, or this deletion. */
+function isMissingIn(db: Database): IsLost {
+  const lookups = new Map<Table, PreparedStatement | undefined>();
+  const prepare = ({ rowsTable, key }: Table): PreparedStatement | undefined => {
+    const columns = db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(rowsTable);
+    if (!key.every((name) => columns.includes(name))) return undefined;
+    const conditions = [...key.map(quoteName), "_patina_hlc"].map((column) => `${column} = ?`);
+    return db.prepare(`SELECT 1 FROM ${quoteName(rowsTable)} WHERE ${conditions.join(" AND ")}`);
+  };
+  return (table, { key, hlc, state }) => {
+    if (state === undefined) return readTombstone(db, table.name, key)?.hlc !== hlc;
+    if (!lookups.has(table)) lookups.set(table, prepare(table));
+    return lookups.get(table)?.get(...decodeKey(key, defaultStoreLimits.rowBytesMax), hlc) === undefined;
+  };
 }
 
 /** By table, the number of rows that `path` has beyond `since`. Run it in a worker. */
@@ -85,7 +117,12 @@ export function countBeyond(path: string, since: Holdings): Record<string, numbe
   return counts;
 }
 
-function forEachBeyond(path: string, since: Holdings, take: (lines: readonly SalvagedRow[]) => void): void {
+function forEachBeyond(
+  path: string,
+  since: Holdings,
+  take: (lines: readonly SalvagedRow[]) => void,
+  isLost: IsLost = () => true,
+): void {
   const db = new Database(path, { readonly: true, fileMustExist: true });
   try {
     db.exec("BEGIN");
@@ -95,7 +132,7 @@ function forEachBeyond(path: string, since: Holdings, take: (lines: readonly Sal
       let wanted = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
       while (!wanted.isEmpty) {
         const { changes, empty } = extractor.extract(origin, wanted, PART_BYTES, () => undefined);
-        take(changes.flatMap((change) => linesOf(change, tables)));
+        take(changes.flatMap((change) => linesOf(change, tables, isLost)));
         wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));
       }
     }
@@ -143,11 +180,15 @@ function forEachForgotten(path: string, restored: string, take: (lines: readonly
 }
 
 /** Leaves out the engine's own tables, which describe a cluster that no longer exists. */
-function linesOf({ origin, version, hlc, body }: Change, tables: ReadonlyMap<string, Table>): SalvagedRow[] {
+function linesOf(
+  { origin, version, hlc, body }: Change,
+  tables: ReadonlyMap<string, Table>,
+  isLost: IsLost,
+): SalvagedRow[] {
   const { transactionRowsMax, rowBytesMax } = defaultStoreLimits;
   return decodeBody(body, hlc, transactionRowsMax).flatMap((row): SalvagedRow[] => {
     const table = tables.get(row.table);
-    if (table === undefined || row.table.startsWith(RESERVED_PREFIX)) return [];
+    if (table === undefined || row.table.startsWith(RESERVED_PREFIX) || !isLost(table, row)) return [];
     const key = decodeKey(row.key, rowBytesMax).map((value, i) => [must(table.key[i], "a key column"), value] as const);
     const values = row.state === undefined ? [] : valuesOf(table, row.state, rowBytesMax);
     const json = Object.fromEntries([...key, ...values].map(([name, value]) => [name, valueToJson(value)]));

@@ -155,10 +155,18 @@ describe("under systemd", needsSystemdHosts(), () => {
     const check = "patina config check /etc/patina/iad.toml";
     expect(await second.attempt(check)).toMatchObject({ status: EXIT_CONFIG });
 
+    const statusText = async (): Promise<string> => (await site.attempt("status")).stdout.replaceAll(/\s+/g, " ");
+    await expect.poll(statusText, { timeout: WITHIN_MS }).toContain("usermod --append --groups patina-store patina");
+
     const repair = stepsOf("Repairing an existing store");
-    for (const host of [first, second]) await host.run(setUp(1) + repair(1));
+    await first.run(setUp(1) + repair(1));
+    await second.run(setUp(1));
     await site.laptop.run(setUp(2), { env: { OPERATOR } });
     await first.run(repair(2));
+    // The second agent has not been restarted, so it still lacks the group.
+    const stale = await second.attempt(check);
+    expect(stale.status).toBe(EXIT_CONFIG);
+    await second.run(must(/`(systemctl restart \S+)`/.exec(stale.stdout + stale.stderr)?.[1], "a restart"));
     await second.run(check);
     await site.writeAndCheckpoint("third");
     await site.untilSucceeds("status");

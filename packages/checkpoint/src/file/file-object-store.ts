@@ -35,7 +35,8 @@ const ABANDONED_AFTER_MS = 86_400_000;
 const HINTS: Readonly<Record<string, string>> = {
   ELOOP: "Replace the symbolic link with the directory that it leads to.",
   ENOSPC: "Free space on the volume.",
-  EROFS: "Mount the volume writable.",
+  EROFS:
+    "Mount the volume writable. Under systemd, the agent's unit must also allow the path: see ops/guide/operate/install.md#disks-and-units.",
   EPERM: "Use a file system with hard links: they are what makes a create atomic.",
   ENOTSUP: "Use a file system with hard links: they are what makes a create atomic.",
 };

@@ -3,7 +3,7 @@ import { opendirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { FileObjectStore, isShared } from "@patina/checkpoint";
-import { type AgentUser, asUser } from "../hosts/agent-user.js";
+import { type AgentUser, asUser, type UnitUser } from "../hosts/agent-user.js";
 import { isHiddenByUnits } from "../hosts/unit-paths.js";
 import { type Finding, note, problem } from "../finding.js";
 
@@ -13,7 +13,7 @@ const UNITS_OWN_STORE = "/var/lib/patina-checkpoints";
 
 export interface Trial {
   /** Root acts as this user. Without one, the store is tried as the user of this process. */
-  readonly user: AgentUser | undefined;
+  readonly user: UnitUser | undefined;
   /**
    * When a refusal is a problem. Otherwise it is a note.
    *
@@ -44,7 +44,7 @@ export async function checkDirectoryStore(
   const files = new FileObjectStore(directory);
   const atStart = await errorOf(asAgent(async () => files.tryWriting()));
   const error = atStart ?? (await errorOf(asAgent(async () => files.tryObjects(`v1/${cluster}`))));
-  if (error === undefined) return findings;
+  if (error === undefined) return [...findings, ...checkRunningAgent(directory, { user, fails })];
   const text = `as ${user === undefined ? "this user" : `the user ${user.name}`}, ${error.message}`;
   // An agent restores from a read-only store, and a full or unreachable one may recover.
   const isRefused = errnoOf(error) === "EACCES";
@@ -55,6 +55,16 @@ export async function checkDirectoryStore(
   const mount = "If a volume belongs at this empty directory, mount it first.";
   const hint = isUnmounted ? `${mount} ${error.hint ?? ""}` : error.hint;
   return [...findings, { ...note(WHAT, text), hint }];
+}
+
+/** The user may have joined the store's group after the agent started. A running process does not get a new group. */
+function checkRunningAgent(directory: string, { user, fails }: Trial): Finding[] {
+  const stats = statSync(directory);
+  const isNeeded = isShared(stats) && user?.groups.includes(stats.gid) === true;
+  if (!isNeeded || user.runningGroups?.includes(stats.gid) !== false) return [];
+  const text = `the running agent lacks the group ${stats.gid}, because it started before ${user.name} joined that group`;
+  const hint = `Run \`systemctl restart ${user.service}\`.`;
+  return [fails === "always" ? problem(WHAT, text, hint) : { ...note(WHAT, text), hint }];
 }
 
 async function whyNotTried(directory: string, user: AgentUser): Promise<string | undefined> {

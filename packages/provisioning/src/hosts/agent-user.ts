@@ -1,5 +1,6 @@
 /** Finds the user that systemd runs an agent as, and lets a command of root act as that user. */
 import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { AppError, must } from "@patina/base";
 
 export const USER = "patina";
@@ -17,6 +18,9 @@ export interface AgentUser {
 export interface UnitUser extends AgentUser {
   /** The unit is enabled or running, so the agent is known to run as this user. */
   readonly isInUse: boolean;
+  readonly service: string;
+  /** The groups of the running agent, which are those that the user had when it started. Undefined if none runs. */
+  readonly runningGroups: readonly number[] | undefined;
 }
 
 /** Undefined if the program is missing or fails. */
@@ -45,7 +49,7 @@ function findGroup(group: string): number | undefined {
 
 /** The user of a unit with its drop-ins, or `patina` if the unit is not installed. Undefined for root, and for a user that does not exist. */
 export function userOfUnit(service: string): UnitUser | undefined {
-  const keys = "LoadState,UnitFileState,ActiveState,User,Group,SupplementaryGroups";
+  const keys = "LoadState,UnitFileState,ActiveState,User,Group,SupplementaryGroups,MainPID";
   const shown = outputOf("systemctl", "show", `--property=${keys}`, "--", service) ?? "";
   const valueOf = (key: string): string => new RegExp(`^${key}=(.*)$`, "m").exec(shown)?.[1] ?? "";
   const name = valueOf("LoadState") === "loaded" ? valueOf("User") || "root" : USER;
@@ -56,7 +60,17 @@ export function userOfUnit(service: string): UnitUser | undefined {
   const idsOf = (key: string): number[] => (valueOf(key).match(/\S+/g) ?? []).flatMap((it) => findGroup(it) ?? []);
   const [gid = ownGid] = idsOf("Group");
   const isInUse = valueOf("UnitFileState") === "enabled" || valueOf("ActiveState").startsWith("activ");
-  return { name, uid, gid, groups: [...groups, ...idsOf("SupplementaryGroups")], isInUse };
+  const runningGroups = groupsOfProcess(valueOf("MainPID"));
+  return { name, uid, gid, groups: [...groups, ...idsOf("SupplementaryGroups")], isInUse, service, runningGroups };
+}
+
+function groupsOfProcess(pid: string): number[] | undefined {
+  try {
+    const lines = readFileSync(`/proc/${pid}/status`, "utf8").match(/^(Gid|Groups):.*$/gm) ?? [];
+    return lines.join().match(/\d+/g)?.map(Number);
+  } catch {
+    return undefined; // systemd shows the pid 0 for a unit that is not running.
+  }
 }
 
 /** Needs root. The ids apply to the whole process, so nothing else may run until `work` has ended. */

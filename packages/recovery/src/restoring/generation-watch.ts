@@ -41,11 +41,14 @@ const UNKNOWN = { by: "an unknown operator", reason: "the record of the reason i
 
 type Pending = Answer<Api["getPendingRestore"]>["pending"];
 
+const TEST_THE_STORE = "`patina checkpoint doctor` tests the store";
+
 export class GenerationWatch {
   readonly #options: GenerationWatchOptions;
   readonly #timer: NodeJS.Timeout;
   #looks = 0;
   #whyUnread: string | undefined;
+  #remedy = TEST_THE_STORE;
   #retry: NodeJS.Timeout | undefined;
   #asking: Promise<Pending> | undefined;
   #isClosed = false;
@@ -60,7 +63,7 @@ export class GenerationWatch {
   /** The fault in words; undefined without one. */
   get fault(): string | undefined {
     if (this.#whyUnread === undefined) return undefined;
-    return `this agent has not been able to read the checkpoint store since it started, so it can neither take checkpoints nor follow a restore: ${this.#whyUnread}. \`patina checkpoint doctor\` tests the store`;
+    return `this agent has not been able to read the checkpoint store since it started, so it can neither take checkpoints nor follow a restore: ${this.#whyUnread}. ${this.#remedy}`;
   }
 
   /**
@@ -115,7 +118,9 @@ export class GenerationWatch {
   #retryAfter(pauseMs: number): void {
     if (this.#whyUnread === undefined || this.#isClosed) return;
     const onFailed = (thrown: unknown): void => {
-      const { code, message } = asAppError(thrown);
+      const { code, message, hint = TEST_THE_STORE } = asAppError(thrown);
+      // `doctor` runs with the operator's rights, so it may pass although the store refuses this agent.
+      this.#remedy = code === "object-store-access-denied" ? hint : TEST_THE_STORE;
       // Another fleet's store was read, and has a finding of its own.
       this.#whyUnread = code === "store-foreign" ? undefined : message;
       this.#retryAfter(Math.min(2 * pauseMs, UNREAD_PAUSE_MAX_MS));

@@ -21,8 +21,8 @@ export interface AdoptImage {
   readonly cluster: string;
   /** The digest of the image. */
   readonly digest: string;
-  /** Deltas to apply in order, each with the digest of the state after it. */
-  readonly deltas?: readonly { readonly path: string; readonly digest: string }[];
+  /** Deltas to apply in order, each with the digest of the state after it, and the schema that its taker used. */
+  readonly deltas?: readonly { readonly path: string; readonly digest: string; readonly schemaSql?: string }[];
   /** `scrubImage` has passed this very file, so its rows are not hashed again. */
   readonly isScrubbed?: boolean;
   readonly generation: number;
@@ -46,6 +46,7 @@ export function adoptImage(imagePath: string, adopt: AdoptImage): void {
   const { cluster, digest, deltas = [] } = adopt;
   inImage(imagePath, (image) => checkFacts(image, { cluster, digest }));
   if (deltas.length > 0 || lacksSystemTables(imagePath)) applyDeltas(imagePath, adopt, deltas);
+  extendSchema(imagePath, adopt);
   inImage(imagePath, (image) => {
     checkFacts(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
     // Only the result is checked, since this reads all rows. Wrong rows come from the image: applied rows always match.
@@ -61,16 +62,35 @@ function lacksSystemTables(imagePath: string): boolean {
   return SYSTEM_TABLES.some(({ name }) => !names.includes(rowsTable(name)));
 }
 
-function applyDeltas(imagePath: string, { cluster, generation }: AdoptImage, deltas: AdoptImage["deltas"] & {}): void {
+function schemaIn(imagePath: string): string {
   let schemaSql = "";
   inImage(imagePath, (image) => (schemaSql = readMeta(image, "schema") ?? ""));
-  const store = new SqliteStore({
+  return schemaSql;
+}
+
+function openWith(imagePath: string, { cluster: name, generation }: AdoptImage, schemaSql: string): SqliteStore {
+  return new SqliteStore({
     path: imagePath,
-    cluster: { name: cluster, generation },
+    cluster: { name, generation },
     node: NOBODY,
     newDbId: () => NO_DB,
     schemaSql,
   });
+}
+
+/**
+ * Schema files are not replicated, so a table that they have added since the base is only known from the deltas' manifests. Without this
+ * step, its rows would be restored but hidden. Each schema counts as an agent's files do: only if it adds to the database's own.
+ */
+function extendSchema(imagePath: string, adopt: AdoptImage): void {
+  const named = adopt.deltas?.flatMap(({ schemaSql }) => schemaSql ?? []) ?? [];
+  // Members with different files may take turns, so each schema is tried once, in the order of its latest delta.
+  const distinct = [...new Set(named.toReversed())].toReversed();
+  for (const sql of distinct) if (sql !== schemaIn(imagePath)) openWith(imagePath, adopt, sql).close();
+}
+
+function applyDeltas(imagePath: string, adopt: AdoptImage, deltas: AdoptImage["deltas"] & {}): void {
+  const store = openWith(imagePath, adopt, schemaIn(imagePath));
   try {
     for (const [index, { path, digest }] of deltas.entries()) {
       try {

@@ -42,9 +42,11 @@ export interface Editor {
   readonly wallMs: number;
 }
 
-export function openImage(path: string, node = NOBODY): SqliteStore {
+/** `files` count as an agent's schema files do. By default the image keeps its schema. */
+export function openImage(path: string, node = NOBODY, files?: string): SqliteStore {
   const { cluster: name, generation, schema } = reading(path, readFacts);
-  return new SqliteStore({ path, cluster: { name, generation }, node, newDbId: () => NO_DB, schemaSql: schema.sql });
+  const schemaSql = files ?? schema.sql;
+  return new SqliteStore({ path, cluster: { name, generation }, node, newDbId: () => NO_DB, schemaSql });
 }
 
 function withStore<T>(path: string, work: (store: SqliteStore) => T, node = NOBODY): T {
@@ -94,6 +96,9 @@ export function queryImage(path: string, sql: string): SqlValue[][] {
 /** Gives `path` everything that either database has, as two agents would that meet. */
 export function mergeImages(path: string, otherPath: string): void {
   withStore(path, (target) => withStore(otherPath, (source) => pullInto(target, source)));
+  // The other database's schema files may have added tables or columns, whose rows would otherwise stay hidden.
+  const { schema } = reading(otherPath, readFacts);
+  openImage(path, NOBODY, schema.sql).close();
 }
 
 function pullInto(target: SqliteStore, source: SqliteStore): void {

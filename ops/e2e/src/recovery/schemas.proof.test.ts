@@ -5,8 +5,8 @@ import { fileURLToPath } from "node:url";
 import { API } from "@patina/contract";
 import { buildRelease, type Fleet, hasRelease, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
-import { expectFinding } from "../testing/restores.js";
+import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { expectFinding, untilCheckpointed } from "../testing/restores.js";
 import { KINDS, SchemaTable, unplannedExits, type Way } from "../testing/schema-table.js";
 
 const WAYS: readonly Way[] = ["empty disk", "restore", "rollback", "--source"];
@@ -130,3 +130,28 @@ test.skipIf(!hasRelease("00e4f0f2"))(
   },
   120_000,
 );
+
+test("a table that files have added since the last base is part of the restored schema", async () => {
+  const fleet = await startQuietFleet({ iad: 1 }, SCHEDULED);
+  onTestFinished(async () => fleet.stop());
+  const host = fleet.host("iad-1");
+  const [file, { sql }] = [join(fleet.dir, "schema.sql"), await host.client.call(API.getSchema)];
+  const restartWith = async (type: string): Promise<void> => {
+    writeFileSync(file, `${sql} CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY, body ${type});`);
+    await host.restart({ "schema.paths": [file] });
+  };
+  await untilCheckpointed(host);
+  await restartWith("TEXT");
+  await host.client.transact(["INSERT INTO notes VALUES ('a', '007')"]);
+  const delta = await untilCheckpointed(host);
+  expect(delta).toMatch(/-d\d-/);
+
+  await restartWith("INTEGER");
+  const { stderr } = await fleet.patina("region", "rollback", "--region", "iad", "--to", delta, "--dry-run");
+  expect(stderr).toContain("problem for iad-1: the schema files define notes.body differently");
+  expect(stderr).toContain("leave these rows: machines 0, notes 1");
+  await host.loseDisk();
+  await host.start();
+  expect((await host.client.query("SELECT * FROM notes")).rows).toEqual([["a", "007"]]);
+  await expectFinding(host, "define notes.body differently");
+}, 180_000);

@@ -23,7 +23,7 @@ export function adoptChain(
       cluster: base.cluster,
       digest: base.digest,
       isScrubbed: base.scrubbed === true && !isTest,
-      deltas: deltas.map(({ path, manifest: { digest } }) => ({ path, digest })),
+      deltas: deltas.map(({ path, manifest: { digest, schema } }) => ({ path, digest, schemaSql: schema.sql })),
       generation: opened?.generation ?? base.generation,
       ...(opened === undefined ? {} : { floor: BigInt(opened.floor) }),
     });

@@ -10,7 +10,7 @@ const FOLDERS = ["./", ...PARTS, "ops/runbooks/"];
 
 /** Returns the arguments after `npx patina` in a line, without quotes, a trailing comment, a pipe or a redirection. */
 function typed(line: string): string[] | undefined {
-  const command = /(?:\bnpx |^ *)patina (.*)$/.exec(line)?.[1]?.replace(/[ ](#|\| deliver|\|$|> \w+( |$)).*$/, "");
+  const command = /(?:\bnpx |^ *)patina (.*)$/.exec(line)?.[1]?.replace(/[ ](#|\| deliver|\|$|> [\w.-]+( |$)).*$/, "");
   return command === undefined ? undefined : wordsIn(command.replace("$GENERATION", "2"));
 }
 

@@ -6,6 +6,7 @@ import { must } from "@patina/base";
 import { API } from "@patina/contract";
 import { type CommandResult, type Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { expect } from "vitest";
+import { listedPatina } from "./fleets.js";
 
 export const KINDS = ["equal", "wider", "narrower", "both", "conflicting", "absent"] as const;
 export type Kind = (typeof KINDS)[number];
@@ -72,10 +73,10 @@ export class SchemaTable {
     await this.#restartAll((host) => this.#kinds.get(host) ?? "equal");
   }
 
-  /** Applies the schema in use, as the agents' findings advise, and takes a checkpoint with it. */
+  /** Applies the first host's schema, as the agents' findings advise, and takes a checkpoint with it. */
   async apply(): Promise<void> {
     const file = join(this.#fleet.dir, "in-use.sql");
-    writeFileSync(file, await this.#patina("schema", "show", "--sql"));
+    writeFileSync(file, (await this.#first.client.call(API.getSchema)).sql);
     await this.#patina("schema", "apply", file);
     this.#isApplied = true;
     await this.#takeCheckpoint();
@@ -90,8 +91,9 @@ export class SchemaTable {
       const id = `later-${++this.#writes}`;
       await this.#insert(id);
       if (way === "--from regions") this.#rows.push([id, "body", "old"]);
-      const result = await this.#fleet.patina("region", ...this.#argumentsOf(way), ...this.#target);
-      expectPlan(result, await this.#notes(), way === "--from regions" ? this.#rows.length : undefined);
+      // Routers are discovered in a random order, and a rebuild begins with the schema of one of them. A list fixes that order.
+      const result = await listedPatina(this.#fleet)("region", ...this.#argumentsOf(way), ...this.#target);
+      expectPlan(result, this.#notes(), way === "--from regions" ? this.#rows.length : undefined);
       if (way === "--from regions") await this.#takeCheckpoint();
     }
     await this.expectRunning();
@@ -140,15 +142,11 @@ export class SchemaTable {
     return kind === "wider" && !this.#isApplied ? "note" : "warning";
   }
 
-  /** Commands name a router by the beginning of its node id. */
-  async #notes(): Promise<string[]> {
-    const notes = [...this.#kinds].map(async ([host, kind]) => {
+  #notes(): string[] {
+    return [...this.#kinds].flatMap(([host, kind]) => {
       const severity = this.#severityOf(kind);
-      if (severity === undefined) return [];
-      const name = host.role === "global" ? (await host.client.call(API.getDigest)).node.slice(0, 8) : host.name;
-      return `${severity} ${name} ${DIFFERENCES[kind]}`;
+      return severity === undefined ? [] : `${severity} ${host.name} ${DIFFERENCES[kind]}`;
     });
-    return (await Promise.all(notes)).flat();
   }
 
   #argumentsOf(way: Exclude<Way, "empty disk">): string[] {

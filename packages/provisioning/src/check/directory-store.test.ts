@@ -20,8 +20,13 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dir, { recursive: true }));
 
-async function check(fails: Trial["fails"], groups: readonly number[] = []): Promise<readonly Finding[]> {
-  const user = { name: "patina", uid: 61_001, gid: 61_001, groups };
+async function check(
+  fails: Trial["fails"],
+  groups: readonly number[] = [],
+  runningGroups?: readonly number[],
+): Promise<readonly Finding[]> {
+  const unit = { isInUse: true, service: "patina-regional@iad", runningGroups };
+  const user = { name: "patina", uid: 61_001, gid: 61_001, groups, ...unit };
   const findings = await checkDirectoryStore(store, "iad", { user, fails }, async () =>
     new FileObjectStore(store).list("v1/iad/").then(() => []),
   );
@@ -54,6 +59,14 @@ describe("a directory that root can use", needsOtherUsers(), () => {
     await shareDirectory(store, GROUP);
     expect(await check("if-stuck")).toMatchObject([{ level: "problem", hint: expect.stringContaining("usermod") }]);
     expect([await check("always", [GROUP]), readdirSync(store)]).toEqual([[], []]);
+  });
+
+  test("needs a restart of an agent that started before its user joined the group", async () => {
+    await shareDirectory(store, GROUP);
+    const hint = "Run `systemctl restart patina-regional@iad`.";
+    expect(await check("always", [GROUP], [61_001])).toMatchObject([{ level: "problem", hint }]);
+    expect(await check("never", [GROUP], [61_001])).toMatchObject([{ level: "note", hint }]);
+    expect(await check("always", [GROUP], [61_001, GROUP])).toEqual([]);
   });
 
   test("keeps no host from joining because of one unreadable file", async () => {

@@ -50,6 +50,9 @@ export interface SeparateCheck {
 
 const CONSUL_DEFAULTS = { timeoutMs: 10_000, failuresToFail: 1, redirects: "follow" } as const;
 const PATINA_DEFAULTS = { timeoutMs: 2000, failuresToFail: 3, redirects: "pass" } as const;
+const INTERVAL_MS = 10_000;
+/** With this interval, three failures take a crashed service out of the lists within ten seconds. */
+const UNTUNED_INTERVAL_MS = 3000;
 /** As in Consul, a shorter time counts as this one, so that a service that starts slowly is not lost. */
 const REMOVE_AFTER_MIN_MS = 60_000;
 const OUTPUT_CHARS_MAX = 4096;
@@ -163,7 +166,7 @@ function checkFrom(it: z.output<typeof schema>, id: string, dialect: Dialect): C
     notes: it.notes,
     kind: it.ttl === undefined ? probed : "ttl",
     target: it.http ?? it.grpc ?? (typeof it.tcp === "string" ? it.tcp : ""),
-    intervalMs: it.ttl ?? it.interval ?? 10_000,
+    intervalMs: it.ttl ?? it.interval ?? defaultIntervalMs(it, dialect),
     timeoutMs: it.timeout ?? usual.timeoutMs,
     method: it.method,
     headers: it.header,
@@ -180,6 +183,12 @@ function checkFrom(it: z.output<typeof schema>, id: string, dialect: Dialect): C
     outputCharsMax: Math.min(it.outputmaxsize || OUTPUT_CHARS_MAX, OUTPUT_CHARS_MAX),
     removeAfterMs: dialect === "request" ? atLeastAMinute(it.deregistercriticalserviceafter) : undefined,
   };
+}
+
+/** A timeout or a number of failures was chosen with the longer interval in mind, so such a check keeps that interval. */
+function defaultIntervalMs(it: z.output<typeof schema>, dialect: Dialect): number {
+  const isTuned = [it.timeout, it.failuresbeforewarning, it.failuresbeforecritical].some((set) => set !== undefined);
+  return dialect === "patina" && !isTuned ? UNTUNED_INTERVAL_MS : INTERVAL_MS;
 }
 
 function atLeastAMinute(ms: number | undefined): number | undefined {

@@ -17,6 +17,16 @@ test("Consul's definitions have Consul's defaults, and Patina's own keep theirs"
   expect(checkOf(set, "patina")).toMatchObject({ failuresToFail: 2, successesToPass: 4, redirects: "fail", body: "b" });
 });
 
+test("only a check in Patina's format that sets no timing of its own runs every three seconds", () => {
+  for (const check of [{ HTTP }, { tcp: true }, { grpc: ":50051" }, { HTTP, success_before_passing: 2 }])
+    expect(checkOf(check, "patina")).toMatchObject({ intervalMs: 3000, timeoutMs: 2000, failuresToFail: 3 });
+  for (const tuned of [{ timeout: "5s" }, { failures_before_critical: 1 }, { failures_before_warning: 2 }])
+    expect(checkOf({ HTTP, ...tuned }, "patina")).toMatchObject({ intervalMs: 10_000 });
+  expect(checkOf({ HTTP, interval: "30s" }, "patina")).toMatchObject({ intervalMs: 30_000, timeoutMs: 2000 });
+  for (const dialect of ["request", "consul-file"] as const)
+    expect(checkOf({ HTTP }, dialect)).toMatchObject({ intervalMs: 10_000 });
+});
+
 test("a failing service is removed after a minute at the soonest, also one that an earlier release saved", () => {
   expect(checkOf({ HTTP, DeregisterCriticalServiceAfter: "5s" })).toMatchObject({ removeAfterMs: 60_000 });
   expect(checkOf({ HTTP, DeregisterCriticalServiceAfter: "90m" })).toMatchObject({ removeAfterMs: 5_400_000 });

@@ -13,7 +13,10 @@ export interface FleetShape {
   readonly regions: readonly string[];
   readonly agentsPerRegion: number;
   readonly globalAgents: number;
-  /** The first port. Each agent takes two, then the control API one, and each global agent one more for DNS and one for Consul. */
+  /**
+   * The first port. Each agent takes two, then the control API one. Then each global agent and each worker of the first region
+   * takes one for DNS and one for Consul.
+   */
   readonly basePort: number;
   readonly holdDownMs: number | undefined;
   /** How often agents check whether a checkpoint is due. Default: the agents' own. */
@@ -22,7 +25,7 @@ export interface FleetShape {
   readonly checkpoints?: string | undefined;
   /** For a signed or encrypted store. */
   readonly checkpointKeyFile?: string | undefined;
-  /** Turns on the web page, history, and discovery for Prometheus and Consul's clients, and gives the sample regions their places. */
+  /** Turns on the web page, history, the first region's DNS, and discovery for Prometheus and Consul's clients, and gives the sample regions their places. */
   readonly hasIntegrations?: boolean;
 }
 
@@ -41,9 +44,9 @@ export interface PlacedAgent extends FleetAgent {
   readonly tls_dir: string;
   readonly config: string;
   readonly log: string;
-  /** The address at which a global agent answers DNS. */
+  /** The address at which the agent can answer DNS queries. */
   readonly dns?: string;
-  /** The address at which a global agent can answer Consul's clients. */
+  /** The address at which the agent can answer Consul's clients. */
   readonly consul?: string;
 }
 
@@ -95,10 +98,14 @@ export function layoutOf(shape: FleetShape): Layout {
     regions: Object.fromEntries(regions),
     global,
   };
-  const routers = global
-    .map((agent) => ({ ...agent, dns: `${HOST}:${port++}` }))
-    .map((agent) => ({ ...agent, consul: `${HOST}:${port++}` }));
-  const agents = [...routers, ...regions.flatMap(([, placed]) => placed)];
+  const withListeners = (placed: readonly PlacedAgent[]): PlacedAgent[] =>
+    placed
+      .map((agent) => ({ ...agent, dns: `${HOST}:${port++}` }))
+      .map((agent) => ({ ...agent, consul: `${HOST}:${port++}` }));
+  const agents = [
+    ...withListeners(global),
+    ...regions.flatMap(([, placed], at) => (at === 0 ? withListeners(placed) : placed)),
+  ];
   return {
     dir,
     bordersDir: join(dir, "global", "regions"),
@@ -114,9 +121,10 @@ function hasOwners({ config, node_dir: nodeDir }: PlacedAgent): boolean {
   return !existsSync(nodeDir) || (existsSync(config) && readFileSync(config, "utf8").includes("machine_owners"));
 }
 
-function integrationsOf({ role, cluster, consul }: PlacedAgent): object {
+function integrationsOf({ role, cluster, dns, consul }: PlacedAgent): object {
   if (role === "global") return { ui: { enabled: true }, prometheus: { discovery: true }, consul: { address: consul } };
-  return { history: { enabled: true }, location: LOCATIONS[cluster] };
+  const listeners = dns === undefined ? {} : { dns: { address: dns, domain: DNS_DOMAIN }, consul: { address: consul } };
+  return { history: { enabled: true }, location: LOCATIONS[cluster], ...listeners };
 }
 
 /** Writes `fleet.json` last: once it exists, all other files do. */

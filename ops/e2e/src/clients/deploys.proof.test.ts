@@ -10,11 +10,11 @@ import { missingPrograms, needs } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import {
   type Fleet,
-  guideBlock,
   NO_CREDENTIALS,
   PROXIES,
   type RunningTool,
   seconds,
+  proxyConfig,
   startTool,
   SteadyRequests,
   until,
@@ -31,10 +31,10 @@ const STEP_WITHIN_MS = 40_000;
 /** How many of an app's machines a proxy must use. The DNS names 16 to each client. */
 const MACHINES_USED: Readonly<Record<Proxy, number>> = { haproxy: 16, caddy: 16, nginx: 16, traefik: Infinity };
 
-/** The proxies that ask the DNS run twice: with the routers', and with a worker's own. */
+/** The proxies that ask the DNS run twice: with workers as the guide says, and with routers. */
 const SETUPS = PROXIES.flatMap((name) => [
-  { name, isAtWorker: false, title: name },
-  ...(name === "traefik" ? [] : [{ name, isAtWorker: true, title: `${name} with a worker's DNS` }]),
+  { name, isAtWorker: true, title: name },
+  ...(name === "traefik" ? [] : [{ name, isAtWorker: false, title: `${name} with the routers' DNS` }]),
 ]);
 
 interface Machine {
@@ -139,16 +139,12 @@ async function deploy(): Promise<void> {
 }
 
 beforeAll(async () => {
-  fleet = await startQuietFleet({ global: 2, iad: 1 }, NO_CREDENTIALS);
+  fleet = await startQuietFleet({ global: 2, iad: 2 }, NO_CREDENTIALS);
   port = await freePorts(1);
   await write([0], "deploy");
   const installed = SETUPS.filter(({ name }) => missingPrograms([name]).length === 0);
   const starting = installed.map(async ({ name, isAtWorker, title }) => {
-    const replaced = isAtWorker ? fleet.hosts("global") : [];
-    const config = replaced.reduce(
-      (text, { dns }) => text.replaceAll(dns, fleet.host("iad-1").dns),
-      guideBlock(fleet, `integrate/proxies#${name}`),
-    );
+    const config = proxyConfig(fleet, name, fleet.hosts(isAtWorker ? "iad" : "global"));
     const tool = await startTool(fleet, name, port, config);
     tools.push(tool);
     const isServing = async (): Promise<boolean> => (await tool.hosts()) === machines[0]?.host;

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import {
   CHECKOUT,
   Fleet,
-  guideBlock,
   type Host,
   needsRealNetwork,
   outputOf,
   S3_PROGRAMS,
   startEnvoy,
+  proxyConfig,
   startTool,
   SteadyRequests,
   until,
@@ -39,9 +39,7 @@ function serveMachines(host: Host): void {
 
 async function startClients(fleet: Fleet, agent: Host): Promise<Clients> {
   const clients: Clients = new Map();
-  const haproxy = guideBlock(fleet, "integrate/proxies#haproxy")
-    .replaceAll(fleet.host("global-1").dns, agent.dns)
-    .replaceAll("hello", "web");
+  const haproxy = proxyConfig(fleet, "haproxy", [agent]).replaceAll("hello", "web");
   const proxies = {
     HAProxy: await startTool(fleet, "haproxy", 0, haproxy),
     Envoy: await startEnvoy(fleet, agent, "fra"),

@@ -1,5 +1,5 @@
 /** The hosts' resolver is out for two minutes, under steady requests through the guide's HAProxy. The workers are known by their names. */
-import { Fleet, guideBlock, needsRealNetwork, startTool, SteadyRequests, until } from "@patina/testkit";
+import { Fleet, needsRealNetwork, proxyConfig, startTool, SteadyRequests, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startRegistrar, startWebServer, untilRow } from "../testing/checked-service.js";
 import { WITHIN_MS } from "../testing/replicas.js";
@@ -20,11 +20,10 @@ test.for(["stop", "freeze"] as const)(
       startRegistrar(host);
       await untilRow(host, `started ${host.address}:9000`);
     }
-    // One proxy asks the routers, and the other only a worker.
-    const config = guideBlock(fleet, "integrate/proxies#haproxy");
-    const atWorker = config.replace(/nameserver .*\n.*nameserver .*/, `nameserver agent ${fleet.host("iad-1").dns}`);
+    // One proxy asks two workers, and the other the routers.
+    const configs = ["iad", "global"].map((cluster) => proxyConfig(fleet, "haproxy", fleet.hosts(cluster)));
     const clients: SteadyRequests[] = [];
-    for (const text of [config, atWorker]) {
+    for (const text of configs) {
       const { entrance, hosts, stop } = await startTool(fleet, "haproxy", 0, text);
       await until("the proxy finds the app", async () => /^(iad|fra)-2/.test(await hosts()), WITHIN_MS);
       const requests = new SteadyRequests(entrance);

@@ -7,12 +7,12 @@ import { missingPrograms, skipBecause } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import {
   type Fleet,
-  guideBlock,
   type Host,
   PATINA,
   serveBoth,
   startEnvoy,
   startProgram,
+  proxyConfig,
   startTool,
   SteadyRequests,
   until,
@@ -34,9 +34,7 @@ const CANARY = "127.0.33.1";
 type Clients = ReadonlyMap<string, () => string[]>;
 
 async function startClients(fleet: Fleet, agent: Host, port: number): Promise<Clients> {
-  const haproxy = guideBlock(fleet, "integrate/proxies#haproxy")
-    .replaceAll("hello", "web")
-    .replaceAll(/(nameserver \S+) \S+/g, `$1 ${agent.dns}`);
+  const haproxy = proxyConfig(fleet, "haproxy", [agent]).replaceAll("hello", "web");
   const proxies = {
     HAProxy: await startTool(fleet, "haproxy", port, haproxy),
     Envoy: await startEnvoy(fleet, agent, "iad"),

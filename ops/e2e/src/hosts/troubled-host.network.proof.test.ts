@@ -6,12 +6,12 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   Fleet,
-  guideBlock,
   type Host,
   needsRealNetwork,
   PATINA,
   S3_PROGRAMS,
   type Service,
+  proxyConfig,
   startTool,
   SteadyRequests,
   expectWithin,
@@ -70,9 +70,7 @@ describe("behind HAProxy", { ...needsRealNetwork(...S3_PROGRAMS, "haproxy"), tim
     registrar = serve(own);
     serve(other);
     await untilResolves(own, "web", Object.values(PORTS));
-    const config = guideBlock(fleet, "integrate/proxies#haproxy")
-      .replaceAll(fleet.host("global-1").dns, own.dns)
-      .replaceAll("hello", "web");
+    const config = proxyConfig(fleet, "haproxy", [own]).replaceAll("hello", "web");
     const proxy = await startTool(fleet, "haproxy", 0, config);
     await until("HAProxy has both machines", async () => (await proxy.hosts()) === "iad-1,iad-2", WITHIN_MS);
     requests = new SteadyRequests(proxy.entrance);

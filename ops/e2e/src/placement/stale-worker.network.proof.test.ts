@@ -4,11 +4,11 @@ import { must } from "@patina/base";
 import {
   expectWithin,
   Fleet,
-  guideBlock,
   type Host,
   needsRealNetwork,
   Observer,
   type Service,
+  proxyConfig,
   startTool,
   SteadyRequests,
   until,
@@ -98,7 +98,7 @@ describe("one of three workers", { ...needsRealNetwork("haproxy"), timeout: 300_
   test("has a full disk during a deploy, and from 15 s later no request through its proxy fails", async () => {
     const old = await deploy(9001);
     const observed = await fleet.machines.spread("observed", 2, others);
-    const config = guideBlock(fleet, "integrate/proxies#haproxy").replaceAll(fleet.host("global-1").dns, own.dns);
+    const config = proxyConfig(fleet, "haproxy", [own]);
     const proxy = await startTool(fleet, "haproxy", 0, config.replaceAll("hello", "web"));
     onTestFinished(async () => proxy.stop());
     await until("HAProxy has both machines", async () => (await proxy.hosts()) === "m-9001,m-9002", WITHIN_MS);

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { needs } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
-import { type Host, NO_CREDENTIALS, outputOf, startTool, SteadyRequests, until } from "@patina/testkit";
+import { type Host, NO_CREDENTIALS, outputOf, proxyConfig, startTool, SteadyRequests, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
@@ -30,7 +30,8 @@ test(
     };
     const old = fleet.hosts("iad");
     for (const host of old) await serve(host);
-    const tool = await startTool(fleet, "haproxy", port);
+    // The proxy asks the routers, because the test replaces every worker of iad.
+    const tool = await startTool(fleet, "haproxy", port, proxyConfig(fleet, "haproxy", fleet.hosts("global")));
     onTestFinished(async () => tool.stop());
     await until(
       () => `HAProxy serves: ${tool.output()}`,

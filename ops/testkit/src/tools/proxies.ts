@@ -7,6 +7,7 @@ import { text } from "node:stream/consumers";
 import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
 import type { Fleet } from "../fleet/fleet.js";
+import type { Host } from "../fleet/host.js";
 import { type Started, startProgram } from "../processes/commands.js";
 import { manualBlocks } from "./manual.js";
 
@@ -29,15 +30,23 @@ type Tool = (typeof TOOLS)[number];
 /** Enough for a proxy that chooses among three machines by chance. */
 const REQUESTS = 20;
 
-/** The first block of a page or section in this language, with the addresses of this fleet. */
-export function guideBlock(fleet: Fleet, page: string, language = "\\w+"): string {
-  const [router, second = router] = fleet.hosts("global");
+/** The first block of a page or section in this language, with the addresses of this fleet. `agents` are those that a proxy asks. */
+export function guideBlock(
+  fleet: Fleet,
+  page: string,
+  language = "\\w+",
+  agents: readonly Host[] = fleet.hosts("iad"),
+): string {
+  const [router] = fleet.hosts("global");
+  const [first, second = first] = agents;
   const places: Record<string, string | undefined> = {
     7101: router?.api,
     7107: fleet.hosts("iad")[0]?.api,
-    7125: router?.dns,
-    7126: second?.dns,
     7128: router?.consul,
+    7131: first?.dns,
+    7132: second?.dns,
+    7134: first?.consul,
+    7135: second?.consul,
   };
   const block = must(manualBlocks(page, language)[0], `a block in ${page}`);
   return block.replaceAll(/127\.0\.0\.1:(71\d\d)/g, (_, port: string) =>
@@ -45,12 +54,17 @@ export function guideBlock(fleet: Fleet, page: string, language = "\\w+"): strin
   );
 }
 
+/** The guide's configuration for a proxy that asks the first two of these agents, or the only one. */
+export function proxyConfig(fleet: Fleet, proxy: (typeof PROXIES)[number], agents?: readonly Host[]): string {
+  return guideBlock(fleet, `integrate/proxies#${proxy}`, undefined, agents);
+}
+
 /** `appPort` is the port of the app's machines. */
 export async function startTool(
   fleet: Fleet,
   tool: Tool,
   appPort: number,
-  config = guideBlock(fleet, tool === "prometheus" ? "integrate/prometheus" : `integrate/proxies#${tool}`),
+  config = tool === "prometheus" ? guideBlock(fleet, "integrate/prometheus") : proxyConfig(fleet, tool),
 ): Promise<RunningTool> {
   const listen = `127.0.0.1:${await freePorts(1)}`;
   const dir = mkdtempSync(join(fleet.dir, tool));

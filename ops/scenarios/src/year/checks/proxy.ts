@@ -1,5 +1,5 @@
 /** HAProxy with the guide's configuration, and users who send it requests all year. */
-import { type Fleet, type RunningTool, startTool, SteadyRequests, until } from "@patina/testkit";
+import { type Fleet, proxyConfig, type RunningTool, startTool, SteadyRequests, until } from "@patina/testkit";
 import { WITHIN_MS } from "../delays.js";
 import { SERVED_APP } from "../services.js";
 import { Traffic } from "./traffic.js";
@@ -22,9 +22,13 @@ export class Proxy {
     this.traffic = new Traffic(fleet, verdicts);
   }
 
-  /** Starts a proxy that asks the present routers, and moves the users there once it serves. */
+  /**
+   * Starts a proxy, and moves the users there once it serves. It asks the present routers instead of two workers, because
+   * it belongs to no region, and has to keep serving when a whole region is lost.
+   */
   async reload(): Promise<void> {
-    const tool = await startTool(this.#fleet, "haproxy", this.#appPort);
+    const config = proxyConfig(this.#fleet, "haproxy", this.#fleet.hosts("global"));
+    const tool = await startTool(this.#fleet, "haproxy", this.#appPort, config);
     try {
       const serves = async (): Promise<boolean> => (await tool.hosts()) !== "failed";
       await until(() => `HAProxy serves: ${tool.output()}`, serves, WITHIN_MS);

@@ -1,5 +1,5 @@
 /**
- * An HTTP proxy for one app: node proxy.mjs APP PORT
+ * An HTTP and WebSocket proxy for one app: node proxy.mjs APP PORT
  * PATINA_ADDR has the URLs of agents, the nearest first, with commas. A secured fleet also needs PATINA_TOKEN, and its ca.crt as PATINA_CA.
  */
 import { once } from "node:events";
@@ -28,6 +28,7 @@ async function dial() {
       return socket.setTimeout(SILENT_MAX_MS, () => socket.destroy());
     } catch {
       socket.destroy();
+      app.reportFailure(machine); // Later requests avoid it for a while.
       tried.push(machine);
     }
   }
@@ -45,9 +46,23 @@ async function forward(asked, response) {
   await pipeline(answer, response.writeHead(answer.statusCode, answer.headers));
 }
 
-createServer((asked, response) => {
+/** @param {import("node:http").IncomingMessage} asked @param {import("node:stream").Duplex} caller @param {Buffer} head */
+async function tunnel({ method, url, rawHeaders }, caller, head) {
+  // A WebSocket may be idle for long, so TCP keep-alives replace the timeout.
+  const socket = (await dial()).setTimeout(0).setKeepAlive(true, SILENT_MAX_MS);
+  const headers = rawHeaders.map((text, at) => (at % 2 === 0 ? `${text}: ` : `${text}\r\n`)).join("");
+  socket.write(Buffer.concat([Buffer.from(`${method} ${url} HTTP/1.1\r\n${headers}\r\n`, "latin1"), head]));
+  await pipeline(caller, socket, caller).finally(() => socket.destroy());
+}
+
+const server = createServer({ keepAlive: true, keepAliveInitialDelay: SILENT_MAX_MS }, (asked, response) => {
   forward(asked, response).catch((/** @type {unknown} */ error) => {
     if (response.headersSent) response.destroy();
     else response.writeHead(502).end(`${String(error)}\n`);
   });
-}).listen(Number(port), "127.0.0.1", () => console.log(`${name} is at http://127.0.0.1:${port}/`));
+});
+server.on("upgrade", (asked, caller, head) => {
+  caller.on("error", () => caller.destroy());
+  tunnel(asked, caller, head).catch(() => caller.resume().end("HTTP/1.1 502 Bad Gateway\r\nConnection: close\r\n\r\n"));
+});
+server.listen(Number(port), "127.0.0.1", () => console.log(`${name} is at http://127.0.0.1:${port}/`));

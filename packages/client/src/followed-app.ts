@@ -19,12 +19,32 @@ export interface FollowedApp {
   close(): void;
 }
 
+/** What `followApp` returns. `FollowedApp` gains no members, since programs implement it for their tests. */
+export interface LiveApp extends FollowedApp {
+  /**
+   * Reports that a machine has failed, for example by refusing a connection. For the next ten seconds, `pick` gives its traffic to the
+   * other machines of its region, if there are any.
+   */
+  reportFailure(machine: Endpoint): void;
+}
+
 /** Waits for the app's first list, which is empty if it runs nowhere. Until then it throws what `watch` throws. */
+export function followApp<Tables extends Schema>(
+  patina: Patina<Tables>,
+  app: string,
+  options?: WatchOptions,
+): Promise<LiveApp>;
+/** `ReturnType` reads the last signature, and programs give that type to their stand-ins. */
+export function followApp<Tables extends Schema>(
+  patina: Patina<Tables>,
+  app: string,
+  options?: WatchOptions,
+): Promise<FollowedApp>;
 export async function followApp<Tables extends Schema>(
   patina: Patina<Tables>,
   app: string,
   options: WatchOptions = {},
-): Promise<FollowedApp> {
+): Promise<LiveApp> {
   const [picker, closing, reader] = [new Picker(), new AbortController(), readerOf(patina)];
   const signal = anyOf(reader?.signal, options.signal, closing.signal);
   let hasList = false;
@@ -60,6 +80,7 @@ export async function followApp<Tables extends Schema>(
       return picker.endpoints;
     },
     pick: (tried = []) => picker.pick(tried),
+    reportFailure: (machine) => picker.reportFailure(machine),
     close: () => closing.abort(),
   };
 }

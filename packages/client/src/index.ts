@@ -8,7 +8,7 @@
  * The client owns failover between agents, and the choice of a machine for each request. It is published, so it must not import
  * another package, or remove anything that a release has exported.
  */
-export { followApp, type FollowedApp } from "./followed-app.js";
+export { followApp, type FollowedApp, type LiveApp } from "./followed-app.js";
 export {
   type CallOptions,
   type Client,

@@ -1,8 +1,24 @@
-/** Chooses the machine for a request, by the shares of an app's list. */
+/**
+ * Chooses the machine for a request, by the shares of an app's list. It avoids machines that the caller has reported as failed, but only in
+ * favour of other machines of the same region: one caller's failures never move traffic between regions, and never leave a pick empty.
+ */
 import type { Endpoint } from "./placement.js";
+
+/** How long a failed machine gets no first tries. By then a machine that has really died has usually left the list. */
+export const AVOID_FOR_MS = 10_000;
+/** Retries avoid it for longer, so that one request does not use up its tries on several machines that are still dead. */
+export const RETRIES_AVOID_FOR_MS = 60_000;
+/** The number of failed addresses that are remembered. Beyond it, the oldest failure is forgotten. */
+export const FAILURES_MAX = 1024;
 
 /** Steps of this size spread any number of turns evenly over the shares, so a canary never gets a run of requests. */
 const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
+
+/** A machine with its part of the traffic, relative to the other parts. */
+interface Slice {
+  readonly machine: Endpoint;
+  readonly part: number;
+}
 
 /** Machines that divide the range from 0 to the last of `ends` among them. */
 interface Wheel {
@@ -11,10 +27,18 @@ interface Wheel {
 }
 
 export class Picker {
+  readonly #now: () => number;
   #endpoints: readonly Endpoint[] = [];
-  #wheel = wheelOf([]);
+  /** When each address last failed, the oldest first. */
+  readonly #failures = new Map<string, number>();
+  /** The wheel for first tries. It is built again after a change, or when a failure expires. */
+  #first: { readonly wheel: Wheel; readonly untilMs: number } | undefined;
   /** Proxies that start together begin with different machines. */
   #turn = Math.random();
+
+  constructor(now = (): number => performance.now()) {
+    this.#now = now;
+  }
 
   get endpoints(): readonly Endpoint[] {
     return this.#endpoints;
@@ -22,25 +46,71 @@ export class Picker {
 
   take(endpoints: readonly Endpoint[]): void {
     this.#endpoints = endpoints;
-    this.#wheel = wheelOf(endpoints);
+    this.#first = undefined;
+  }
+
+  reportFailure(machine: Endpoint): void {
+    const address = addressOf(machine);
+    this.#failures.delete(address);
+    this.#failures.set(address, this.#now());
+    const [oldest = ""] = this.#failures.keys();
+    if (this.#failures.size > FAILURES_MAX) this.#failures.delete(oldest);
+    this.#first = undefined;
   }
 
   pick(tried: readonly Endpoint[]): Endpoint | undefined {
-    if (tried.length === 0) return machineAt(this.#wheel, (this.#turn = (this.#turn + GOLDEN_STEP) % 1));
-    // By address, since a list may have changed meanwhile, and two rows may name one server.
-    const left = this.#endpoints.filter(({ host, port }) => !tried.some((it) => it.host === host && it.port === port));
-    return machineAt(wheelOf(left), Math.random());
+    const nowMs = this.#now();
+    if (tried.length === 0) return machineAt(this.#firstWheel(nowMs), (this.#turn = (this.#turn + GOLDEN_STEP) % 1));
+    const addresses = new Set(tried.map(addressOf));
+    const left = slicesOf(this.#endpoints.filter((machine) => !addresses.has(addressOf(machine))));
+    const usable = this.#withoutFailed(left, nowMs - AVOID_FOR_MS);
+    return machineAt(wheelOf(this.#withoutFailed(usable, nowMs - RETRIES_AVOID_FOR_MS)), Math.random());
+  }
+
+  #firstWheel(nowMs: number): Wheel {
+    if (this.#first === undefined || nowMs >= this.#first.untilMs) {
+      const sinceMs = nowMs - AVOID_FOR_MS;
+      const oldestMs = [...this.#failures.values()].find((failedMs) => failedMs > sinceMs) ?? Infinity;
+      const wheel = wheelOf(this.#withoutFailed(slicesOf(this.#endpoints), sinceMs));
+      this.#first = { wheel, untilMs: oldestMs + AVOID_FOR_MS };
+    }
+    return this.#first.wheel;
+  }
+
+  /** Gives the parts of machines that have failed after `sinceMs` to the rest of their region. A region without any other keeps them all. */
+  #withoutFailed(slices: readonly Slice[], sinceMs: number): readonly Slice[] {
+    if (this.#failures.size === 0) return slices;
+    const isWell = ({ machine }: Slice): boolean => (this.#failures.get(addressOf(machine)) ?? -Infinity) <= sinceMs;
+    return [...new Set(slices.map(({ machine }) => machine.region))].flatMap((region) => {
+      const all = slices.filter(({ machine }) => machine.region === region);
+      const well = all.filter(isWell);
+      const scale = sumOf(all) / sumOf(well);
+      return well.length === 0 ? all : well.map(({ machine, part }) => ({ machine, part: part * scale }));
+    });
   }
 }
 
+/** Machines are compared by address, since a list may have changed meanwhile, and two rows may name one server. */
+function addressOf({ host, port }: Endpoint): string {
+  return `${host} ${port ?? ""}`;
+}
+
 /** If no machine has a share, the usable ones of the first region divide the traffic by weight. */
-function wheelOf(endpoints: readonly Endpoint[]): Wheel {
-  const shared = endpoints.filter(({ share = 0 }) => share > 0);
+function slicesOf(endpoints: readonly Endpoint[]): Slice[] {
+  const shared = endpoints.map((machine) => ({ machine, part: machine.share ?? 0 })).filter(({ part }) => part > 0);
+  if (shared.length > 0) return shared;
   const first = endpoints.find(({ health }) => health === "passing") ?? endpoints[0];
   const isUsable = ({ region, health }: Endpoint): boolean => region === first?.region && health === first.health;
-  const machines = shared.length > 0 ? shared : endpoints.filter(isUsable);
+  return endpoints.filter(isUsable).map((machine) => ({ machine, part: machine.weight ?? 1 }));
+}
+
+function sumOf(slices: readonly Slice[]): number {
+  return slices.reduce((sum, { part }) => sum + part, 0);
+}
+
+function wheelOf(slices: readonly Slice[]): Wheel {
   let sum = 0;
-  return { machines, ends: machines.map(({ share = 0, weight = 1 }) => (sum += share > 0 ? share : weight)) };
+  return { machines: slices.map(({ machine }) => machine), ends: slices.map(({ part }) => (sum += part)) };
 }
 
 /** `turn` is at least 0, and below 1. */

@@ -1,11 +1,14 @@
 /** The client's lists and its two examples, against real agents. The near region, iad, sorts after the far one. */
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { type Client, connect, followApp, type FollowedApp, type PatinaError, withOptions } from "@patina/client";
 import { authorizedFetch } from "@patina/api/client";
 import { buildRelease, type Fleet, hasRelease, type Host, LAST_RELEASE, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { WebSocket, WebSocketServer } from "ws";
 import { EXAMPLES, startExample, startExampleProxy } from "../testing/examples.js";
 import { startQuietFleet } from "../testing/fleets.js";
 
@@ -114,9 +117,42 @@ test(
     await scheduler.stop("SIGINT");
     expect((await iad.client.query("SELECT id FROM machines WHERE app = 'shop'")).rows).toEqual([["dead"]]);
     for (const name of ["proxy", "scheduler"])
-      expect(readFileSync(join(EXAMPLES, `${name}.mjs`), "utf8").split("\n").length).toBeLessThanOrEqual(60);
+      expect(readFileSync(join(EXAMPLES, `${name}.mjs`), "utf8").split("\n").length).toBeLessThanOrEqual(75);
   },
 );
+
+test("the example proxy forwards WebSockets, and answers 502 if no machine accepts one", async () => {
+  const iad = fleet.host("iad-1");
+  const machine = new WebSocketServer({ host: "127.0.0.1", port: 0, path: "/room" });
+  onTestFinished(() => machine.close());
+  machine.on("connection", (socket, { url = "" }) => {
+    socket.on("message", (data: Buffer) => socket.send(`${url} ${data.toString()}`));
+  });
+  await once(machine, "listening");
+  const address = `127.0.0.1:${(machine.address() as AddressInfo).port}`;
+  await iad.client.transact([
+    ["INSERT INTO machines (id, app, state, address) VALUES ('chat-1', 'chat', 'started', ?)", [address]],
+  ]);
+  const { url } = await startExampleProxy(fleet, [iad], "chat");
+  const open = async (path: string): Promise<WebSocket> => {
+    const socket = new WebSocket(url + path);
+    await once(socket, "open");
+    return socket;
+  };
+
+  const first = await open("room?id=7");
+  first.send("hello");
+  expect(String(await once(first, "message"))).toBe("/room?id=7 hello,false");
+  first.terminate();
+  await expect.poll(() => machine.clients.size).toBe(0);
+  await expect(open("elsewhere")).rejects.toThrow("400");
+
+  const second = await open("room");
+  for (const socket of machine.clients) socket.close(4000);
+  expect((await once(second, "close"))[0]).toBe(4000);
+  machine.close();
+  await expect(open("room")).rejects.toThrow("502");
+});
 
 test(
   "lists outlast all agents and return to the first one, while rows stay with the next",

@@ -321,6 +321,11 @@ export class Fleet {
     return this.#realNetwork.drop(ipsOf(hosts), to && ipsOf(to), packets);
   }
 
+  /** How many packets the drops that name this host have removed, since any drop last began or ended. */
+  dropped({ ip }: Host): number {
+    return this.#realNetwork.dropped(ip);
+  }
+
   /** Limits all that a host sends, and all that it receives; `Infinity` ends that. */
   limit({ ip }: Host, bitsPerSecond: number): void {
     this.#realNetwork.limit(ip, bitsPerSecond);

@@ -8,6 +8,8 @@ export interface Packets {
   readonly protocol?: "tcp" | "udp";
   /** Only packets to this port, so connections that are opened in the other direction work on. */
   readonly toPort?: number;
+  /** Only packets from this port, such as a server's replies. */
+  readonly fromPort?: number;
   /** Only larger packets, counted with their IP header, as behind a tunnel with this MTU. */
   readonly aboveBytes?: number;
   /** Only this share of them, at random. */
@@ -19,7 +21,7 @@ export function dropRules(
   these: readonly string[],
   those: readonly string[] | undefined,
   allHosts: string,
-  { oneWay = false, protocol, toPort, aboveBytes, percent }: Packets,
+  { oneWay = false, protocol, toPort, fromPort, aboveBytes, percent }: Packets,
 ): string[] {
   if (these.length === 0 || those?.length === 0) return [];
   const near = (field: string): string => `ip ${field} ${setOf(these)}`;
@@ -29,10 +31,17 @@ export function dropRules(
   const kind = [
     ...(protocol === undefined ? [] : [`ip protocol ${protocol}`]),
     ...(toPort === undefined ? [] : [`th dport ${toPort}`]),
+    ...(fromPort === undefined ? [] : [`th sport ${fromPort}`]),
     ...(aboveBytes === undefined ? [] : [`ip length > ${aboveBytes}`]),
     ...(percent === undefined ? [] : [`numgen random mod 100 < ${percent}`]),
   ];
-  return ways.map((way) => [FROM_A_LINK, way, ...kind, "drop"].join(" "));
+  return ways.map((way) => [FROM_A_LINK, way, ...kind, "counter drop"].join(" "));
+}
+
+/** How many packets the rules that name this address have dropped. `listing` is the output of `nft list`. */
+export function droppedIn(listing: string, ip: string): number {
+  const rules = listing.split("\n").filter((rule) => rule.split(/[ ,]/).includes(ip));
+  return rules.reduce((sum, rule) => sum + Number(/counter packets (\d+)/.exec(rule)?.[1] ?? 0), 0);
 }
 
 function setOf(ips: readonly string[]): string {

@@ -14,7 +14,7 @@ import type { Environment } from "../processes/commands.js";
 import { run } from "../sandbox/command.js";
 import { isInSandbox, SANDBOX_PROGRAMS, whyNoSandbox } from "../sandbox/sandbox.js";
 import { DELAY_PROGRAMS, DelayLines } from "./delay-lines.js";
-import { dropRules, type Packets } from "./drops.js";
+import { droppedIn, dropRules, type Packets } from "./drops.js";
 import { Hub } from "./hub.js";
 import { NameServer } from "./name-server.js";
 import { Namespace } from "./namespace.js";
@@ -97,6 +97,10 @@ export class RealNetwork implements FleetNetwork {
     return () => {
       if (this.#drops.delete(rules)) this.#applyDrops();
     };
+  }
+
+  dropped(ip: string): number {
+    return this.#drops.size === 0 ? 0 : droppedIn(this.#hub.run(["nft", "list", "table", "ip", "drops"]), ip);
   }
 
   async delay(these: readonly string[], those: readonly string[], roundTripMs: number): Promise<void> {

@@ -6,16 +6,17 @@ const INTERRUPTED = 130;
 export async function playInSandbox(
   title: string,
   play: (dir: string, args: readonly string[]) => Promise<void>,
+  out: NodeJS.WritableStream = process.stdout,
 ): Promise<never> {
   // The kernel ignores signals to the first process of a namespace unless it handles them.
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(INTERRUPTED));
   process.stdin.on("end", () => process.exit(INTERRUPTED)).resume();
-  process.stdout.write(`${title}\n`);
+  out.write(`${title}\n`);
   try {
     await play(must(process.argv.at(-1), "an empty directory"), process.argv.slice(2, -1));
     process.exit(0);
   } catch (thrown) {
-    process.stdout.write(`  FAILED  ${thrown instanceof Error ? thrown.stack : messageOf(thrown)}\n`);
+    out.write(`  FAILED  ${thrown instanceof Error ? thrown.stack : messageOf(thrown)}\n`);
     process.exit(1);
   }
 }

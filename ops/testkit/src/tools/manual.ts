@@ -5,16 +5,16 @@ import { must } from "@patina/base";
 import { CHECKOUT } from "../processes/programs.js";
 
 /** `place` is a page below `ops/guide`, such as `use/data`, or one of its `##` sections, such as `integrate/proxies#Caddy`. */
-export function manualText(place: string): string {
+export function manualText(place: string, release = CHECKOUT): string {
   const [page, heading] = place.split("#");
-  const text = readFileSync(join(CHECKOUT, "ops/guide", `${page}.md`), "utf8");
+  const text = readFileSync(join(release, "ops/guide", `${page}.md`), "utf8");
   if (heading === undefined) return text;
   const section = text.split(/^## /m).find((each) => each.toLowerCase().startsWith(`${heading.toLowerCase()}\n`));
   return must(section, `the section ${heading} of ${page}`);
 }
 
 /** The content of each block in this language, which may be a pattern. */
-export function manualBlocks(place: string, language: string): string[] {
-  const blocks = manualText(place).matchAll(new RegExp(`^ *\`\`\`${language}\\n([^]*?)^ *\`\`\`$`, "gm"));
+export function manualBlocks(place: string, language: string, release = CHECKOUT): string[] {
+  const blocks = manualText(place, release).matchAll(new RegExp(`^ *\`\`\`${language}\\n([^]*?)^ *\`\`\`$`, "gm"));
   return [...blocks].map(([, block = ""]) => block);
 }

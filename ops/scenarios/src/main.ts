@@ -1,8 +1,8 @@
 /**
  * `npm run scenarios [-- NAME…] [--list] [--seed N] [--short] [--members N] [--keep]`: replays failures of other systems in
  * simulation, and plays faults of real machines on real agents, each in its own namespaces.
- * Exits with 1 if a scenario fails. `faults` and `year` are not among the scenarios: they draw their events from a seed,
- * and have options of their own.
+ * Exits with 1 if a scenario fails. `faults`, `year` and `single-faults` are not among the scenarios, and have options of
+ * their own.
  */
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
@@ -13,6 +13,7 @@ import { SCENARIOS } from "./list.js";
 import { REAL_SCENARIOS } from "./real/list.js";
 import { runSeeded } from "./runner/command.js";
 import type { Scenario } from "./scenario.js";
+import { runSingleFaults } from "./single-faults/command.js";
 import { YEAR_COMMAND } from "./year/command.js";
 
 const SANDBOXED = fileURLToPath(new URL("./real/sandboxed.js", import.meta.url));
@@ -23,6 +24,7 @@ const NAMES = [...SCENARIOS.map(({ id }) => id), ...REAL_SCENARIOS.map(({ name }
 const [first, ...rest] = process.argv.slice(2);
 if (first === "faults") process.exit(await runSeeded(FAULTS_COMMAND, rest));
 if (first === "year") process.exit(await runSeeded(YEAR_COMMAND, rest));
+if (first === "single-faults") process.exit(await runSingleFaults(rest));
 
 const { values, positionals } = parseOrder();
 
@@ -37,6 +39,9 @@ if (values.help) {
   for (const { name, title } of REAL_SCENARIOS) process.stdout.write(`${name.padEnd(16)} ${title}\n`);
   process.stdout.write(`${"faults".padEnd(16)} random faults for minutes, while clients write (\`faults --help\`)\n`);
   process.stdout.write(`${"year".padEnd(16)} a fleet's operations and accidents of a year (\`year --help\`)\n`);
+  process.stdout.write(
+    `${"single-faults".padEnd(16)} what each single fault costs requests (\`single-faults --help\`)\n`,
+  );
 } else if (isValidOrder()) {
   const areGood = simulated.map(simulate);
   process.exitCode = (await playAll()) || (areGood.includes(false) ? 1 : 0);

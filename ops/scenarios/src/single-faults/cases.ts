@@ -1,0 +1,117 @@
+/** The cases of the table: whom each fault hits, how long it is held, and what the verdict expects of it. */
+
+export const GLOBAL = "global";
+/** The regions that run the app. Callers in `FAR_CALLERS` have no machine of their own, and are nearest to the first. */
+export const [NEAR, OTHER] = ["iad", "fra"] as const;
+export const FAR_CALLERS = "syd";
+
+/**
+ * `worker` is an ordinary worker of `OTHER`, and `near-worker` one of `NEAR`. `coordinator` is that of `NEAR`, so that far callers depend
+ * on it. `router` is the one that the far callers use.
+ */
+export type Target = "worker" | "near-worker" | "coordinator" | "router";
+
+/** A fault lasts for at least `minMs`. It ends once every client has been right for `quietMs`, or else after `maxMs`. */
+export interface Hold {
+  readonly minMs: number;
+  readonly quietMs: number;
+  readonly maxMs: number;
+}
+
+/** The deploy makes a frozen list wholly wrong within 16 s. */
+const HOLD: Hold = { minMs: 22_000, quietMs: 10_000, maxMs: 60_000 };
+/** For faults that are over before the requests are judged. */
+const BRIEF: Hold = { ...HOLD, minMs: 12_000 };
+/** By default, HAProxy drops its servers after 30 s without an answer. */
+const ABSENT_AGENT: Hold = { ...HOLD, minMs: 40_000 };
+export const FLAP = { downMs: 9000, upMs: 5000 } as const;
+/** Only a whole flap without a bad request shows that the flapping no longer matters. */
+const FLAPS: Hold = { minMs: 42_000, quietMs: FLAP.downMs + FLAP.upMs + 2000, maxMs: 90_000 };
+
+/** The rows of the first table, which has a column for each kind of host. */
+export const HOST_FAULTS = {
+  crash: "agent crashes and restarts",
+  freeze: "agent freezes",
+  "power-loss": "power loss",
+  "full-disk": "full disk",
+  "slow-syncs": "syncs take 2 s",
+  mute: "nothing that the host sends arrives",
+  "packet-loss": "10 % of Patina's packets are lost",
+  mtu: "wrong MTU",
+  clock: "clock steps by an hour",
+} as const;
+
+/** The rows of the second table. */
+export const FURTHER_FAULTS = {
+  "service-crash": "a service with the default check crashes",
+  "closed-gossip": "one worker's gossip port is closed",
+  flapping: "a worker's link is down for 9 s and up for 5 s, in turn",
+  "bulk-load": "bulk load at one worker",
+  "lost-store": "lost checkpoint store and name server",
+  "lost-region": "lost region",
+  "lost-global-tier": "lost global tier",
+  "both-routers": "double fault: one router was cut off, then the other fails",
+  upgrade: "rolling upgrade from the last release",
+} as const;
+
+export type FaultName = keyof typeof HOST_FAULTS | keyof typeof FURTHER_FAULTS;
+export const TITLES: Readonly<Record<FaultName, string>> = { ...HOST_FAULTS, ...FURTHER_FAULTS };
+
+export interface Case {
+  readonly name: string;
+  readonly fault: FaultName;
+  readonly targets: readonly Target[];
+  readonly hold: Hold;
+  /**
+   * `flawless`: no request may fail or go to a worse region. All others forbid only "never": `own-dns` excuses the plain DNS client of a
+   * host whose agent or network is broken, and `far-callers` the clients that need the global tier.
+   */
+  readonly rule: "flawless" | "recovers" | "own-dns" | "far-callers";
+}
+
+const WORKERS = ["worker", "coordinator"] as const;
+/** A router's fault joins the workers' where no request is expected to suffer from either. */
+const ALL = [...WORKERS, "router"] as const;
+
+function of(fault: FaultName, targets: Case["targets"], rule: Case["rule"], hold = HOLD): Case {
+  return { name: fault, fault, targets, rule, hold };
+}
+
+function atRouter(fault: FaultName, rule: Case["rule"] = "recovers"): Case {
+  return { ...of(fault, ["router"], rule), name: `router-${fault}` };
+}
+
+/**
+ * In the order of play. The upgrade needs a fleet of the last release, so it is first. A router may distrust a region for a minute after
+ * its own absence, so other cases lie between those of routers. Faults that the fleet remembers for minutes come last.
+ */
+export const CASES: readonly Case[] = [
+  of("upgrade", [], "flawless", BRIEF),
+  of("crash", ALL, "own-dns", BRIEF),
+  atRouter("slow-syncs", "flawless"),
+  of("slow-syncs", WORKERS, "flawless"),
+  of("packet-loss", ALL, "flawless"),
+  of("full-disk", ALL, "recovers"),
+  of("clock", ALL, "recovers"),
+  atRouter("freeze"),
+  of("freeze", WORKERS, "own-dns", ABSENT_AGENT),
+  atRouter("power-loss"),
+  of("power-loss", WORKERS, "recovers"),
+  atRouter("mute"),
+  of("service-crash", ["near-worker"], "recovers"),
+  of("closed-gossip", ["near-worker"], "own-dns"),
+  atRouter("mtu"),
+  of("mute", WORKERS, "own-dns"),
+  of("mtu", WORKERS, "own-dns"),
+  of("both-routers", ["router"], "recovers"),
+  of("lost-global-tier", [], "far-callers"),
+  of("bulk-load", ["near-worker"], "flawless"),
+  of("flapping", ["worker"], "own-dns", FLAPS),
+  of("lost-store", [], "recovers"),
+  of("lost-region", [], "recovers"),
+];
+
+/** The cases of one of `count` parts, counted from 1. */
+export function partOf(part: number, count: number): Case[] {
+  return CASES.filter((_, at) => at % count === part - 1);
+}

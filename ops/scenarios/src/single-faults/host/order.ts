@@ -1,0 +1,26 @@
+/** What the scenario and the program on each worker tell each other. */
+import { machineNs } from "@patina/system";
+import type { Request } from "../judge.js";
+
+/** The app of the guide's configurations for proxies. */
+export const APP = "hello";
+/** Closes the ports of the worker's machines and pauses its deploy. The second time, it opens them again. */
+export const CRASH_SIGNAL = "SIGUSR2";
+
+/** The program's argument. */
+export interface HostOrder {
+  readonly host: string;
+  /** `IP:PORT` of the agent's DNS, and the app's name there. */
+  readonly dns: { readonly server: string; readonly name: string };
+  readonly ports: { readonly example: number; readonly haproxy: number };
+  /** Absent where the app does not run. `phase`, from 0 to 1, is the worker's place in each round of the deploy. */
+  readonly deploy?: { readonly socket: string; readonly servicesDir: string; readonly phase: number };
+}
+
+/** A line of the program's output: a request, or a machine that the deploy has replaced. */
+export type Line = Request | { readonly host: string; readonly replacedMs: number };
+
+/** The same on all hosts, whatever their wall clocks say. */
+export function sharedMs(): number {
+  return Number(machineNs() / 1_000_000n);
+}

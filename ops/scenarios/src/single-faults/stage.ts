@@ -1,0 +1,151 @@
+/** The fleet that all cases share, with the registrar, the machines and the three clients of each worker. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { must } from "@patina/base";
+import { CHECKOUT, DNS_DOMAIN, Fleet, type Host, manualBlocks, patinaIn, type Service } from "@patina/testkit";
+import { FAR_CALLERS, GLOBAL, NEAR, OTHER } from "./cases.js";
+import { portOf, withResolvers } from "./haproxy.js";
+import { APP, type HostOrder } from "./host/order.js";
+import { type Caller, CLIENTS, type Run } from "./judge.js";
+import { Traffic } from "./traffic.js";
+
+const PROGRAM = fileURLToPath(new URL("./host/program.js", import.meta.url));
+/** With three workers, one faulty worker is no more than a third of its region. The far callers' second worker is only their second agent. */
+const HOSTS = { [GLOBAL]: 2, [NEAR]: 3, [OTHER]: 3, [FAR_CALLERS]: 2 };
+const EXAMPLE_PORT = 8004;
+
+export interface StageOrder {
+  readonly release: Run["release"];
+  /** The directory of the last release, if the fleet begins with it. */
+  readonly lastRelease?: string;
+}
+
+interface Programs {
+  readonly registrar: Service | undefined;
+  readonly proxies: readonly Service[];
+  /** The machines, their deploy, and the senders of requests. */
+  readonly program: Service;
+}
+
+export class Stage {
+  readonly fleet: Fleet;
+  readonly traffic = new Traffic();
+  /** The hosts that stay on the last release. */
+  readonly oldHosts: readonly Host[];
+  readonly say: (line: string) => void;
+  readonly #order: StageOrder;
+  readonly #upgraded = new Set<Host>();
+  readonly #programs = new Map<Host, Programs>();
+
+  private constructor(fleet: Fleet, order: StageOrder, say: Stage["say"]) {
+    this.say = say;
+    this.fleet = fleet;
+    this.#order = order;
+    const { release } = order;
+    this.oldHosts = fleet.hosts().filter((_, at) => release === "last" || (release === "mixed" && at % 2 === 1));
+  }
+
+  static async start(order: StageOrder, under: string, say: Stage["say"]): Promise<Stage> {
+    const { release, lastRelease } = order;
+    const earlier = lastRelease === undefined ? {} : { release: lastRelease, madeBy: lastRelease };
+    const installed = release === "last" ? must(lastRelease, "the last release") : CHECKOUT;
+    const fleet = await Fleet.start({ network: "real", hosts: HOSTS, machines: 0, under, installed, ...earlier });
+    return new Stage(fleet, order, say);
+  }
+
+  /** The hosts that still have to be upgraded, routers first. */
+  get outdated(): Host[] {
+    if (this.#order.lastRelease === undefined) return [];
+    return this.fleet.hosts().filter((host) => !this.oldHosts.includes(host) && !this.#upgraded.has(host));
+  }
+
+  /** The clients of all workers that have power. */
+  get callers(): Caller[] {
+    const hosts = [...this.#programs].filter(([, { program }]) => program.isWanted).map(([{ name }]) => name);
+    return hosts.flatMap((host) => CLIENTS.map((client) => ({ host, client })));
+  }
+
+  /** What the programs on the workers said when they failed. */
+  takeFailures(): string[] {
+    return [...this.#programs].flatMap(([{ name }, { program }]) =>
+      program.failures.splice(0).map((words) => `the program of ${name} has failed: ${words}`),
+    );
+  }
+
+  programOf(worker: Host): Service {
+    return must(this.#programs.get(worker), `the programs of ${worker.name}`).program;
+  }
+
+  async serve(): Promise<void> {
+    for (const region of [NEAR, OTHER, FAR_CALLERS]) {
+      const token = await this.fleet.token(region, "read");
+      const workers = this.fleet.hosts(region).slice(0, region === FAR_CALLERS ? 1 : undefined);
+      for (const worker of workers) this.#programs.set(worker, this.#startPrograms(worker, token));
+    }
+  }
+
+  /** Restarts the agent and then the registrar, as the guide says. */
+  async upgrade(host: Host): Promise<void> {
+    await host.upgrade();
+    this.#upgraded.add(host);
+    const registrar = this.#programs.get(host)?.registrar;
+    if (registrar === undefined) return;
+    await registrar.stop();
+    registrar.command = this.#registrarCommand(host);
+    registrar.launch();
+  }
+
+  /** Brings a host back after a loss of power. */
+  async boot(host: Host): Promise<void> {
+    await host.start();
+    const programs = this.#programs.get(host);
+    if (programs === undefined) return;
+    for (const it of [programs.program, programs.registrar, ...programs.proxies]) it?.launch();
+  }
+
+  #registrarCommand(worker: Host): Service["command"] {
+    const release = this.#upgraded.has(worker) ? CHECKOUT : (this.#order.lastRelease ?? CHECKOUT);
+    const places = ["--services", servicesOf(worker), "--state", join(worker.disk, "registrar")];
+    const flags = ["--agent", `unix:${worker.socket}`, "--address", worker.ip, ...places];
+    return [process.execPath, patinaIn(release), "register", ...flags];
+  }
+
+  #startPrograms(worker: Host, token: string): Programs {
+    const { fleet } = this;
+    const region = fleet.hosts(worker.cluster);
+    const agents = [...new Set([worker, region[(region.indexOf(worker) + 1) % region.length] ?? worker])];
+    // The last release's guide names only the proxy's own worker as its resolver.
+    const resolvers = (this.#order.release === "last" ? [worker] : agents).map(({ dns }) => dns);
+    const config = must(manualBlocks("integrate/proxies#haproxy", "haproxy", fleet.installed)[0], "HAProxy's block");
+    const file = join(worker.etc, "haproxy.cfg");
+    writeFileSync(file, withResolvers(config, resolvers));
+    const example = join(fleet.installed, "packages/client/examples/proxy.mjs");
+    const proxies = [
+      worker.startService("haproxy", ["haproxy", "-f", file]),
+      worker.startService("example-proxy", [process.execPath, example, APP, String(EXAMPLE_PORT)], {
+        PATINA_ADDR: agents.map(({ api }) => api).join(),
+        PATINA_TOKEN: token,
+        PATINA_CA: join(worker.tlsDir, "ca.crt"),
+      }),
+    ];
+    const phase = region.indexOf(worker) / region.length;
+    const runsApp = worker.cluster !== FAR_CALLERS;
+    const order: HostOrder = {
+      host: worker.name,
+      dns: { server: worker.dns, name: `_http._tcp.${APP}.${DNS_DOMAIN}` },
+      ports: { example: EXAMPLE_PORT, haproxy: portOf(config) },
+      ...(runsApp && { deploy: { socket: worker.socket, servicesDir: servicesOf(worker), phase } }),
+    };
+    mkdirSync(servicesOf(worker));
+    // Behind `env`, it does not get the host's wrong clock.
+    const program = worker.startService("requests", ["env", process.execPath, PROGRAM, JSON.stringify(order)]);
+    this.traffic.follow(join(worker.dir, "requests.log"));
+    const registrar = runsApp ? worker.startService("registrar", this.#registrarCommand(worker)) : undefined;
+    return { registrar, proxies, program };
+  }
+}
+
+function servicesOf(worker: Host): string {
+  return join(worker.etc, "services");
+}

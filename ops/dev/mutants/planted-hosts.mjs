@@ -3,6 +3,36 @@ const HOSTS = "ops/sim/src/hosts/hosts.test.ts";
 const HEALTH = "packages/endpoints/src/worker-health.ts";
 const OWN_NAME = "regional/src/workers/own-name.ts";
 
+const CONFIRMATION = "packages/endpoints/src/confirmation.ts";
+
+/** Each removes one guard of the demotion of unconfirmed workers. */
+export const PLANTED_DEMOTIONS = [
+  {
+    name: "demotion: any number of workers is demoted",
+    file: CONFIRMATION,
+    from: "shareMax: 1 / 3,",
+    to: "shareMax: 1,",
+  },
+  {
+    name: "demotion: a short delay is enough",
+    file: CONFIRMATION,
+    from: "isLagging === true && reader.isCurrent",
+    to: "isLate && reader.isCurrent",
+  },
+  {
+    name: "demotion: a new process inherits the flaps of the last one",
+    file: CONFIRMATION,
+    from: "before?.boot === boot ? before",
+    to: "before !== undefined ? before",
+  },
+  {
+    name: "demotion: a minority revives hosts that it has declared dead",
+    file: HEALTH,
+    from: " && !this.#staysSilent(node, roll, nowMs)",
+    to: "",
+  },
+].map((bug) => ({ ...bug, test: "ops/sim/src/hosts/demotion.test.ts" }));
+
 export const PLANTED_HOSTS = [
   {
     name: "hosts: a minority hides hosts that the routers hear",

@@ -8,7 +8,7 @@ import { PLANTED_CHECKPOINTS } from "./planted-checkpoints.mjs";
 import { PLANTED_ADMISSION } from "./planted-admission.mjs";
 import { PLANTED_CLOCKS } from "./planted-clocks.mjs";
 import { PLANTED_GUARANTEES } from "./planted-guarantees.mjs";
-import { PLANTED_HOSTS } from "./planted-hosts.mjs";
+import { PLANTED_DEMOTIONS, PLANTED_HOSTS } from "./planted-hosts.mjs";
 import { PLANTED_IN_CLUSTERS } from "./planted-in-clusters.mjs";
 import { PLANTED_IN_OLD_COPIES } from "./planted-in-old-copies.mjs";
 import { PLANTED_MEMBERSHIP } from "./planted-membership.mjs";
@@ -32,6 +32,7 @@ export const PLANTED = [
   ...PLANTED_VIEW,
   ...PLANTED_WORKERS,
   ...PLANTED_HOSTS,
+  ...PLANTED_DEMOTIONS,
   ...PLANTED_ADMISSION,
   ...PLANTED_CLOCKS,
   ...PLANTED_YEAR,

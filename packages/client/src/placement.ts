@@ -27,6 +27,8 @@ interface Out {
   readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
   /** Silent workers that have been gone for over an hour. */
   readonly departed?: readonly string[];
+  /** Running workers whose machines yield to others of the region, each with the cause: `late`, `returning` or `flapping`. */
+  readonly unconfirmed?: Readonly<Record<string, string>>;
   /** By id, the failed check of a stopped machine. */
   readonly checks?: Readonly<Record<string, string>>;
 }

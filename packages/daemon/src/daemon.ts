@@ -111,9 +111,9 @@ export class Daemon {
     return this.#driver.agent.lapses;
   }
 
-  /** Whether the changes that a member made before it joined, or returned, have arrived. */
-  hasCaughtUpWith(node: string): boolean {
-    return this.#driver.agent.hasCaughtUpWith(node);
+  /** Whether the changes that a member made before it joined or returned, or before the monotonic time `untilMs`, have arrived. */
+  hasCaughtUpWith(node: string, untilMs?: number): boolean {
+    return this.#driver.agent.hasCaughtUpWith(node, untilMs);
   }
 
   members(): ReturnType<AgentDriver["members"]> {

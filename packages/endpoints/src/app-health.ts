@@ -13,7 +13,7 @@ export function healthOf(machines: readonly ListedMachine[], before = NO_MACHINE
   for (const { isStarted, check, reason } of machines) {
     if (!isStarted && !isFailing(check)) continue;
     if (reason === undefined) health[isStarted ? "passing" : "failing"]++;
-    else if (isLastResort(reason)) health.silent++;
+    else if (isLastResort(reason) || reason === "unconfirmed") health.silent++;
   }
   return health;
 }
@@ -23,8 +23,8 @@ export function isAllFailing({ passing, failing }: AppHealth): boolean {
   return passing === 0 && failing > 0;
 }
 
-/** As causes of a whole app's trouble in one region. */
-export const CAUSE_TEXTS: Readonly<Record<Cause, string>> = {
+/** As causes of a whole app's trouble in one region. An unconfirmed worker is none, since its machines yield only to passing ones. */
+export const CAUSE_TEXTS: Readonly<Record<Exclude<Cause, "unconfirmed">, string>> = {
   "region-drained": "the region is drained",
   "region-lost": "the routers do not hear the region",
   removed: "the worker was removed",

@@ -17,12 +17,15 @@ export {
   silentPrefixes,
   sourceOfCluster,
 } from "./cluster-leases.js";
+export { Confirmation, type Peer } from "./confirmation.js";
 export { cutMachines } from "./cut.js";
 export { type Endpoint, ENDPOINT_COLUMNS, ENDPOINT_FIELDS, endpointOf, type Field, type FieldKinds } from "./fields.js";
 export {
   AppTrouble,
   type Contact,
   defaultEndpointRules,
+  demotedRows,
+  hasUnconfirmed,
   type DownWorkers,
   type EndpointRules,
   type ListedMachine,
@@ -47,6 +50,7 @@ export {
 export {
   FAILING_TAG,
   hasFailingTag,
+  hasTags,
   isReservedTag,
   metaOf,
   scalarsOf,
@@ -67,7 +71,17 @@ export {
   placesOf,
   withTrustedCopies,
 } from "./move-notes.js";
-export { isFailing, type Exclusion, type Cause, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
+export {
+  isFailing,
+  type Exclusion,
+  type Cause,
+  failedCheck,
+  isLastResort,
+  type Out,
+  REASON_TEXTS,
+  type Unconfirmed,
+  UNCONFIRMED_TEXTS,
+} from "./out.js";
 export {
   RegistrarLeases,
   UnwrittenLapses,

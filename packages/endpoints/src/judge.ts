@@ -67,13 +67,17 @@ export interface ListedMachine extends Whereabouts {
   readonly check?: string;
 }
 
-/** Every machine with an address, in all regions or in some, for tools that also show those that get no traffic. */
+/**
+ * Every machine with an address, in all regions or in some, for tools that also show those that get no traffic. `isAccepted` says which
+ * rows the caller will keep, because an unconfirmed machine yields only to one of those.
+ */
 export function listMachines(
   regions: readonly RegionMachines[],
   rules: EndpointRules,
   only?: string | readonly string[],
+  isAccepted: (row: MachineRow) => boolean = () => true,
 ): ListedMachine[] {
-  const all = judgeAll(regions, rules, only);
+  const all = withDemotions(judgeAll(regions, rules, only), regions, isAccepted);
   const used = new Set(toUse(all.filter((it) => it.isStarted)));
   return all.map((it) => {
     const { endpoint, row, reason, check } = it;
@@ -206,6 +210,37 @@ function withLostRegions(all: Judged[], lost: readonly RegionMachines[]): Judged
       ? { ...it, reason: "region-lost", endpoint: { ...it.endpoint, health: "critical" } }
       : it,
   );
+}
+
+/** Demotion only chooses among the passing machines of one region, so it never empties a list or moves traffic to another region. */
+function withDemotions(
+  all: Judged[],
+  regions: readonly RegionMachines[],
+  isAccepted: (row: MachineRow) => boolean,
+): Judged[] {
+  if (!hasUnconfirmed(regions)) return all;
+  const workers = new Map(regions.map(({ region, out }) => [region, out?.unconfirmed ?? {}]));
+  const passes = ({ isStarted, reason }: Judged): boolean => isStarted && reason === undefined;
+  const isUnconfirmed = ({ endpoint: { region, worker } }: Judged): boolean =>
+    worker !== undefined && Object.hasOwn(workers.get(region) ?? {}, worker);
+  const confirmed = all.filter((it) => passes(it) && !isUnconfirmed(it) && isAccepted(it.row));
+  const withChoice = new Set(confirmed.map(({ endpoint }) => endpoint.region));
+  return all.map((it) =>
+    passes(it) && isUnconfirmed(it) && withChoice.has(it.endpoint.region)
+      ? { ...it, reason: "unconfirmed", endpoint: { ...it.endpoint, health: "critical" } }
+      : it,
+  );
+}
+
+/** Only then does the judgement depend on what the caller accepts. */
+export function hasUnconfirmed(regions: readonly Pick<RegionMachines, "out">[]): boolean {
+  return regions.some(({ out }) => out?.unconfirmed !== undefined);
+}
+
+/** The rows of this region's answer that yield to confirmed machines, which `reasonFor` and `whyOut` cannot tell from one row. */
+export function demotedRows(region: RegionMachines, rules: EndpointRules): Set<MachineRow> {
+  const machines = hasUnconfirmed([region]) ? listMachines([region], rules, region.region) : [];
+  return new Set(machines.filter(({ reason }) => reason === "unconfirmed").map(({ row }) => row));
 }
 
 function judge(place: PlacedMachine, out: Out | undefined, rules: EndpointRules): Judged | undefined {

@@ -71,3 +71,8 @@ function jsonIn(text: string, opening: "[" | "{"): object | undefined {
     return undefined; // The text only looks like JSON.
   }
 }
+
+/** Whether the row has all these tags, which are in lower case. */
+export function hasTags(row: MachineRow, wanted: readonly string[]): boolean {
+  return wanted.every((it) => tagsOf(row).some((tag) => tag.toLowerCase() === it));
+}

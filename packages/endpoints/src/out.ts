@@ -4,6 +4,15 @@ import { hasFailingTag, type MachineRow } from "./labels.js";
 /** Facts about a worker. Its machines are in no list, not even as the last resort. */
 export type Exclusion = "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed";
 
+/** Why nobody can confirm the rows of a worker that runs. */
+export type Unconfirmed = "late" | "returning" | "flapping";
+
+export const UNCONFIRMED_TEXTS: Readonly<Record<Unconfirmed, string>> = {
+  late: "its changes are not arriving",
+  returning: "it was declared dead, and its changes have not arrived since",
+  flapping: "its connection keeps dropping",
+};
+
 /** What a region says about the machines of one answer. Missing while all is well, and from agents of an earlier release. */
 export interface Out {
   /** The whole region is drained. */
@@ -15,11 +24,20 @@ export interface Out {
   readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
   /** Silent workers that have been gone for over an hour. Their machines no longer count for the size of the region. */
   readonly departed?: readonly string[];
+  /** Running workers whose machines get traffic only if the region has no other that the caller accepts, each with its `Unconfirmed` cause. */
+  readonly unconfirmed?: Readonly<Record<string, string>>;
   /** By id, the failed check for which a registrar has stopped a machine. */
   readonly checks?: Readonly<Record<string, string>>;
 }
 
-export type Reason = Exclusion | "former-host" | "region-drained" | "region-lost" | "worker-down" | "registrar-down";
+export type Reason =
+  | Exclusion
+  | "former-host"
+  | "region-drained"
+  | "region-lost"
+  | "worker-down"
+  | "registrar-down"
+  | "unconfirmed";
 
 /** Why a machine that is meant to serve does not pass. */
 export type Cause = Reason | "failed-check" | "invalid-address";
@@ -35,6 +53,7 @@ export const REASON_TEXTS: Readonly<Record<Reason, string>> = {
   renamed: "its worker has another name now",
   "former-host": "it came from a former host with its worker's name",
   "worker-down": "its worker's agent does not answer",
+  unconfirmed: "its worker cannot be confirmed, so other machines of its region are preferred",
   "registrar-down": "its registrar does not run",
 };
 

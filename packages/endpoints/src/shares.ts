@@ -80,9 +80,14 @@ function tallyOf(region: SteeredRegion): Tally {
   const departed = new Set(region.out?.departed);
   const isCounted = ({ isStarted, check, reason, worker = "" }: ListedMachine): boolean =>
     (isStarted || isFailing(check)) &&
-    (reason === undefined || reason === "region-lost" || (isLastResort(reason) && !departed.has(worker)));
-  const used = region.machines.filter(({ isUsed }) => isUsed);
-  const passing = addressesIn(used.filter(({ reason }) => reason === undefined));
+    (reason === undefined ||
+      reason === "region-lost" ||
+      reason === "unconfirmed" ||
+      (isLastResort(reason) && !departed.has(worker)));
+  // A demoted machine leaves its seat to its own region, so that a guess about one worker sends no traffic elsewhere.
+  const hasUsed = region.machines.some(({ isUsed }) => isUsed);
+  const used = region.machines.filter(({ isUsed, reason }) => isUsed || (hasUsed && reason === "unconfirmed"));
+  const passing = addressesIn(used.filter(({ reason }) => reason === undefined || reason === "unconfirmed"));
   return { used: used.length, passing, counted: addressesIn(region.machines.filter(isCounted)), ...region };
 }
 

@@ -109,7 +109,7 @@ export class WorkerHealth {
       if (isUnrecorded && this.#isSure(node, roll, nowMs)) this.#surelySilent.add(node);
       else this.#surelySilent.delete(node);
       const isUnsure = isUnrecorded ? !this.#surelySilent.has(node) : isRolled(it, roll);
-      if (isUnsure && isMinority) it.presence = "doubted";
+      if (isUnsure && isMinority && !this.#staysSilent(node, roll, nowMs)) it.presence = "doubted";
       this.#isWaiting ||= isUnsure || ["awaited", "restarting", "catching-up"].includes(it.presence);
       this.#presences.set(node, it.presence);
     }
@@ -137,6 +137,16 @@ export class WorkerHealth {
       return nowMs - (this.#knownOf(node).unheardSinceMs ?? nowMs) >= SURE_AFTER_MS;
     // A host that runs behind the cut has noticed it at about the same time, and has asked the routers since.
     return roll?.isWhole === true && nowMs - this.#minoritySinceMs >= ROLL_CALL.heardMs;
+  }
+
+  /**
+   * When most hosts die at once, some are declared dead before this agent notices that it is in a minority. They stay hidden while the
+   * routers do not name them, and for the moment that the routers need to answer.
+   */
+  #staysSilent(node: string, roll: Roll | undefined, nowMs: number): boolean {
+    if (this.#presences.get(node) !== "silent") return false;
+    if (roll !== undefined) return !roll.nodes.includes(node);
+    return nowMs - (this.#minoritySinceMs ?? nowMs) < ROLL_CALL.validMs;
   }
 
   #notePresence(seen: AgentSeen, nowMs: number): Presence {

@@ -6,6 +6,7 @@ import { hash32, type Now } from "@patina/base";
 import {
   type Endpoint,
   type EndpointRules,
+  hasUnconfirmed,
   isLastResort,
   type RegionShare,
   sharesOf,
@@ -64,6 +65,8 @@ export interface ListedRegion extends RegionShare {
   readonly lost: readonly Endpoint[];
   /** Started machines that are not used because their worker or registrar is silent. */
   readonly silent: readonly Endpoint[];
+  /** Machines that are not used only because their worker is unconfirmed. */
+  readonly demoted: readonly Endpoint[];
 }
 
 export interface CallerList extends Pick<Placement, "app" | "result" | "complete" | "missing"> {
@@ -88,10 +91,11 @@ export function callerList(known: Known, question: Question, at: Viewpoint): Cal
   const named = namedIn(question);
   // With a tag, all regions are judged together, or a silent former primary would be its own region's last resort.
   const judging = { rules: at.rules, among: tags.length === 0 ? named : undefined, seed: nearest?.seed };
-  const judged = candidatesOf(known.placement.regions, judging);
+  const deciding = hasUnconfirmed(known.placement.regions) ? tags : undefined;
+  const judged = candidatesOf(known.placement.regions, { ...judging, tags: deciding });
   const regions = withShares(inOrder(known.placement, judged, question, at), question, at.rules);
   const isPlain = regions.filter(({ seats }) => seats > 0).length <= 1 && regions.every(weighsTheSame);
-  const endpoints = nearest === undefined ? byRank(regions, isPlain, question) : nearestOf(regions, nearest);
+  const endpoints = nearest === undefined ? byRank(regions, isPlain, question) : nearestUsed(regions, nearest);
   const gap = gapIn(known, named, at);
   // Without routers, proxies must still leave an app's last machine when it stops or is drained.
   const mayBeEmpty = gap === undefined || (gap === "unnamed" && known.hasLastWord === true);
@@ -195,6 +199,7 @@ function withShares(all: readonly Steered[], question: Question, { spills = fals
       used: machines.filter(({ isUsed }) => isUsed).map(({ endpoint }) => endpoint),
       lost: unused.filter(isOfLostRegion).map(({ endpoint }) => endpoint),
       silent: unused.filter(({ reason }) => isLastResort(reason)).map(({ endpoint }) => endpoint),
+      demoted: unused.filter(({ reason }) => reason === "unconfirmed").map(({ endpoint }) => endpoint),
       ...share,
     };
   });
@@ -207,6 +212,14 @@ function byRank(regions: readonly ListedRegion[], isPlain: boolean, { omitsLost 
   if (isPlain) return [...regions.flatMap(({ used }) => used), ...lost];
   const used = regions.flatMap(machineShares).map((it) => ({ ...it, share: Number(it.share.toFixed(SHARE_DIGITS)) }));
   return [...used, ...lost.map((it) => ({ ...it, share: 0 }))];
+}
+
+/** A demoted machine keeps its place and leaves it empty, or a farther region would fill it. */
+function nearestUsed(regions: readonly ListedRegion[], nearest: NonNullable<Question["nearest"]>): Endpoint[] {
+  const demoted = new Set(regions.flatMap((it) => (it.used.length > 0 ? it.demoted : [])));
+  if (demoted.size === 0) return nearestOf(regions, nearest);
+  const placed = regions.map((it) => (it.used.length > 0 ? { ...it, used: [...it.used, ...it.demoted] } : it));
+  return nearestOf(placed, nearest).filter((it) => !demoted.has(it));
 }
 
 /**

@@ -1,6 +1,13 @@
 /** An app's judged machines by region, before a caller's place and tags select among them. The work is kept for a large app. */
 import { hash32 } from "@patina/base";
-import { type Endpoint, endpointOf, type EndpointRules, type ListedMachine, listMachines } from "@patina/endpoints";
+import {
+  type Endpoint,
+  endpointOf,
+  type EndpointRules,
+  hasTags,
+  type ListedMachine,
+  listMachines,
+} from "@patina/endpoints";
 import type { PlacedRegion } from "./merge.js";
 
 export interface Candidate extends ListedMachine {
@@ -15,6 +22,8 @@ export interface Judging {
   readonly rules: EndpointRules;
   /** Only these regions are judged, so their silent machines are the last resort whatever the others have. Default: all. */
   readonly among: readonly string[] | undefined;
+  /** The caller's tags, since an unconfirmed machine yields only to one that has them. Default: none. */
+  readonly tags?: readonly string[] | undefined;
   /** Shuffles each region's machines, always in the same way. Default: they are sorted by id. */
   readonly seed: string | undefined;
 }
@@ -32,8 +41,8 @@ export function candidatesOf(regions: readonly PlacedRegion[], judging: Judging)
   return candidates;
 }
 
-function judge(regions: readonly PlacedRegion[], { rules, among, seed }: Judging): Candidates {
-  const machines = listMachines(regions, rules, among);
+function judge(regions: readonly PlacedRegion[], { rules, among, tags = [], seed }: Judging): Candidates {
+  const machines = listMachines(regions, rules, among, (row) => hasTags(row, tags));
   const turns = machines.map((machine) => ({
     machine,
     turn: seed === undefined ? 0 : hash32(`${seed} ${machine.id}`),

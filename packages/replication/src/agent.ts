@@ -140,8 +140,8 @@ export class Agent {
     return this.#marks.lapses;
   }
 
-  hasCaughtUpWith(node: NodeId): boolean {
-    return this.#marks.hasCaughtUpWith(node);
+  hasCaughtUpWith(node: NodeId, untilMs?: number): boolean {
+    return this.#marks.hasCaughtUpWith(node, untilMs);
   }
 
   /** Whether this is a newcomer that has not caught up with any member yet. */

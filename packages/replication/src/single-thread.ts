@@ -62,8 +62,8 @@ export class SingleThread {
     return this.#agent.hasSynced;
   }
 
-  hasCaughtUpWith(node: NodeId): boolean {
-    return this.#agent.hasCaughtUpWith(node);
+  hasCaughtUpWith(node: NodeId, untilMs?: number): boolean {
+    return this.#agent.hasCaughtUpWith(node, untilMs);
   }
 
   get lapses(): Agent["lapses"] {

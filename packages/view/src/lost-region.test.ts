@@ -14,12 +14,19 @@ let fleet: SmallFleet;
 let router: Router;
 let worker: View;
 let iad: RegionAgent;
+let isRouterCutOff: boolean;
 
 beforeEach(async () => {
   fleet = new SmallFleet();
+  isRouterCutOff = false;
   for (const [region, lon] of Object.entries(LONGITUDES)) {
     const [agent] = fleet.addRegion(region, 1);
-    Object.assign(must(fleet.regions.get(region), "a region"), { location: { lat: 0, lon } });
+    const state = Object.assign(must(fleet.regions.get(region), "a region"), { location: { lat: 0, lon } });
+    let beatMs = 0;
+    // The router reads the heartbeat several times a second, so it stops when the region's agent does.
+    const get = (): number =>
+      (beatMs = agent?.state === "running" && !isRouterCutOff ? fleet.clock.now().wallMs : beatMs);
+    Object.defineProperty(state, "heartbeatMs", { get });
     if (region === "iad") iad = must(agent, "an agent");
   }
   fleet.place("iad", "web", "i");
@@ -59,6 +66,50 @@ test("a link that is down for 15 of every 20 seconds moves the traffic once", as
     firsts.push((await after(1))?.[0]);
   }
   expect(firsts.filter((first, at) => first !== firsts[at - 1])).toEqual(["i passing", "s passing"]);
+});
+
+test("a router that alone could not reach a region does not hold that against it", async () => {
+  fleet.refused.add("router-1>iad-1");
+  expect(await after(30)).toEqual(LOST);
+  fleet.refused.clear();
+  expect(await after(3)).toEqual(LIVE);
+});
+
+test("a router that was cut off from everything holds that against no region, whichever it reaches first", async () => {
+  isRouterCutOff = true;
+  for (const region of Object.keys(LONGITUDES)) fleet.refused.add(`router-1>${region}-1`);
+  await after(30);
+  fleet.refused.delete("router-1>syd-1");
+  await after(6);
+  fleet.refused.clear();
+  isRouterCutOff = false;
+  expect(await after(3)).toEqual(LIVE);
+});
+
+test("a link that keeps failing at one router is excused only once", async () => {
+  const firsts: (string | undefined)[] = [];
+  for (let second = 0; second < 200; second++) {
+    if (second % 20 < 15) fleet.refused.add("router-1>iad-1");
+    else fleet.refused.clear();
+    firsts.push((await after(1))?.[0]);
+  }
+  expect(firsts.filter((first, at) => first !== firsts[at - 1])).toEqual([...LIVE, ...LIVE]);
+});
+
+test.each([
+  ["uses it", false, LIVE],
+  ["counts its region as lost if no peer answers on any port", true, LOST],
+])("a cut-off worker that borrows a current list of its region %s", async (_, reachesNoPeer, list) => {
+  const listeners: ((app: undefined) => void)[] = [];
+  worker = fleet.addWorker("iad", {}, undefined, {
+    reachesNoPeer: () => reachesNoPeer,
+    onChanged: (listener) => void listeners.push(listener),
+  });
+  await fleet.seen(worker, "web");
+  fleet.workersCutOffSinceMs = fleet.clock.monotonicMs() - 1;
+  for (const listener of listeners) listener(undefined);
+  for (let second = 0; second < 9; second++) expect(await after(1)).toEqual(LIVE);
+  for (const seconds of [2, 60]) expect(await after(seconds)).toEqual(list);
 });
 
 test("a returning region comes before a nearer one that is still lost", async () => {

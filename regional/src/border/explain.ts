@@ -1,7 +1,7 @@
 /** What this agent knows about an app, and how reliable that is, for `patina apps explain`. */
 import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { type EndpointRules, machineIdOf, whyOut } from "@patina/endpoints";
+import { demotedRows, type EndpointRules, machineIdOf, REASON_TEXTS, whyOut } from "@patina/endpoints";
 import type { BorderDriver } from "./border-driver.js";
 import type { Detail } from "../machines/detail.js";
 import { machinesOf } from "../machines/machines.js";
@@ -28,9 +28,11 @@ export function explainApp(
   const { isPublishing, doubts } = border.counts;
   const problem = border.problemOf(app);
   const { machines, leftOut, ...about } = machinesOf(store, vouching, app, { limit: EXAMINED_MAX });
+  const told = { ...about, region, instances: machines };
+  const demoted = demotedRows(told, endpointRules);
   const out = machines.flatMap((row) => {
-    const why =
-      row["state"] === "destroyed" ? undefined : whyOut({ ...about, region, instances: machines }, row, endpointRules);
+    if (row["state"] === "destroyed") return [];
+    const why = demoted.has(row) ? REASON_TEXTS.unconfirmed : whyOut(told, row, endpointRules);
     return why === undefined ? [] : [{ id: machineIdOf(row, endpointRules), why }];
   });
   let gaps = 0;

@@ -5,6 +5,7 @@ import type { Roll } from "@patina/endpoints";
 export interface HostAgent extends Pick<
   Daemon,
   | "deadAtLastStop"
+  | "freshness"
   | "guardReadiness"
   | "guardWrites"
   | "hasCaughtUpWith"

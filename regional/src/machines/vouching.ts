@@ -13,6 +13,7 @@ import {
   reportIn,
   rowPrefix,
   silentPrefixes,
+  type Unconfirmed,
   WHOLE_REGION,
 } from "@patina/endpoints";
 import { ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
@@ -49,6 +50,7 @@ export class Vouching {
   #excluded: readonly string[] | undefined;
   /** By worker, the sources whose lapse its agent could not write. */
   #unwritten: ReadonlyMap<string, readonly string[]> = new Map();
+  #unconfirmed: ReadonlyMap<string, Unconfirmed> = new Map();
 
   constructor(
     daemon: Pick<HostAgent, "store" | "onEvent" | "hasSynced" | "now">,
@@ -100,6 +102,22 @@ export class Vouching {
     );
     for (const worker of changed) this.#registered.delete(worker);
     if (changed.length > 0) this.#tell(changed);
+  }
+
+  /** The running workers whose machines yield to others of the region. */
+  get unconfirmed(): ReadonlyMap<string, Unconfirmed> {
+    return this.#unconfirmed;
+  }
+
+  /** Returns whether anything has changed. */
+  noteUnconfirmed(unconfirmed: ReadonlyMap<string, Unconfirmed>): boolean {
+    const before = this.#unconfirmed;
+    const changed = [...new Set([...before.keys(), ...unconfirmed.keys()])].filter(
+      (worker) => before.get(worker) !== unconfirmed.get(worker),
+    );
+    this.#unconfirmed = unconfirmed;
+    if (changed.length > 0) this.#tell(changed);
+    return changed.length > 0;
   }
 
   /** As the region has recorded them, and with the lapses that their agent could not write. */
@@ -164,10 +182,12 @@ export class Vouching {
     const departed = all.filter(
       (worker) => this.#workers.down.get(worker)?.isLongGone === true && !exclusions.has(worker),
     );
+    const unconfirmed = this.#unconfirmed.size === 0 ? [] : entriesOf(all, (worker) => this.#unconfirmed.get(worker));
     const out = {
       ...(drained && { drained }),
       ...(exclusions.size > 0 && { workers: Object.fromEntries(exclusions) }),
       ...(departed.length > 0 && { departed }),
+      ...(unconfirmed.length > 0 && { unconfirmed: Object.fromEntries(unconfirmed) }),
       ...this.#ofFormerHosts(machines, all),
       ...this.#ofRegistrars(machines, [...all, NO_WORKER]),
     };

@@ -3,6 +3,7 @@ import { appNameProblem, asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
+import { everySeconds } from "@patina/system";
 import { connectToRouters, settled, systemClock as clock, Watches } from "@patina/view-io";
 import { watchView } from "@patina/telemetry";
 import {
@@ -24,6 +25,7 @@ import {
 import { appNames } from "../machines/app-list.js";
 import type { Detail } from "../machines/detail.js";
 import { OwnWrites } from "../machines/own-writes.js";
+import { PeerProbe } from "../machines/peer-probe.js";
 import { RegionParts } from "../machines/region-parts.js";
 import { staleMsOf } from "../machines/staleness.js";
 import type { Vouching } from "../machines/vouching.js";
@@ -68,13 +70,14 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const parts = new RegionParts({ ...options, ownAddress: advertise });
   const waiting = new Waiting(daemon);
   const feed = feedOf(options, parts, waiting);
+  const probe = new PeerProbe(daemon);
   const source = new WorkerSource({
     clock,
     viewConfig,
     linkConfig: routerLinkConfig,
     connect: connectToRouters,
     routers: () => routers.inOrder(daemon.nodeId),
-    own: ownRegion(options, parts),
+    own: ownRegion(options, parts, probe),
     rules,
     keepMs,
     onUpdate: watchView(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
@@ -82,6 +85,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   source.link.onStanding(() => (source.link.failure === undefined ? undefined : routers.noteFailure()));
   daemon.watchFinding("unreachable-routers", () => linkFault(source.link), FAILING_SECONDS);
   daemon.watchFinding("oversized-apps", () => parts.fault);
+  watchIsolation(options, source, probe);
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, ownRegion: daemon.store.cluster.name, isOff: () => false });
   const restartLog = async (path: string): Promise<void> => daemon.restartLogOf(path);
@@ -100,6 +104,19 @@ function linkFault({ failure }: WorkerSource["link"]): string | undefined {
   return failure === undefined
     ? undefined
     : `this worker reaches no router, so it lists other regions' machines as last known: ${failure}`;
+}
+
+/** A worker that hears few of its peers, while a router reaches a current one, says where its callers' traffic goes. */
+function watchIsolation({ daemon, workers }: WorkerViewOptions, source: WorkerSource, probe: PeerProbe): void {
+  const { name } = daemon.store.cluster;
+  const isIsolated = (): boolean => workers.cutOffSinceMs !== undefined && source.borrowed.isCurrent;
+  daemon.onStop(everySeconds(1, () => probe.tick(isIsolated())));
+  daemon.watchFinding("isolated-worker", () => {
+    if (!isIsolated()) return undefined;
+    return probe.reachesNone
+      ? `this worker reaches a router but no other host of ${name}, so it sends its callers to other regions. Check its network`
+      : `this worker gets no gossip from ${name}, so it takes that region's endpoint lists from a router, and its callers stay in ${name}. Open the gossip port for UDP and TCP`;
+  });
 }
 
 function feedOf({ daemon, detail, workers, vouching }: WorkerViewOptions, parts: RegionParts, waiting: Waiting): Feed {
@@ -153,7 +170,7 @@ function watchFeedOf(parts: RegionParts, { borrowed }: WorkerSource, generation:
   return feed;
 }
 
-function ownRegion({ daemon, detail, workers }: WorkerViewOptions, parts: RegionParts): OwnRegion {
+function ownRegion({ daemon, detail, workers }: WorkerViewOptions, parts: RegionParts, probe: PeerProbe): OwnRegion {
   const listeners = new Set<(name: string) => void>();
   const names = new OwnNames(daemon, detail, parts, (name) => listeners.forEach((listener) => listener(name)));
   const writes = new OwnWrites(daemon);
@@ -166,9 +183,11 @@ function ownRegion({ daemon, detail, workers }: WorkerViewOptions, parts: Region
     staleMs: () => staleMsOf(daemon),
     isFrozen: () => daemon.store.refusesWrites,
     isWitnessed: () => workers.isWitnessed,
+    reachesNoPeer: () => probe.reachesNone,
     cutOffSinceMs: () => workers.cutOffSinceMs,
     onChanged: (listener) => {
       workers.onCutOff(() => listener(undefined));
+      probe.onChanged(() => listener(undefined));
       daemon.onEvent((event) => {
         if (event.kind === "freshness" && event.freshness.staleSinceMs !== event.before.staleSinceMs)
           listener(undefined);

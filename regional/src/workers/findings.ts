@@ -7,6 +7,7 @@ import {
   type RegistrarState,
   reportIn,
   rowPrefix,
+  UNCONFIRMED_TEXTS,
   WHOLE_REGION,
 } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
@@ -28,6 +29,8 @@ const PROBLEMS_NAMED_MAX = 2;
 const SHUTDOWN_MS_MAX = 180_000;
 /** A script that re-images a drained host has resumed it after this time. */
 const INHERITED_MS_MAX = 3_600_000;
+/** A returning worker normally catches up sooner, which needs no report. */
+const UNCONFIRMED_AFTER_SECONDS = 3;
 /** A table without an index on its worker column is read whole. */
 const READ_EVERY_MS = 30_000;
 
@@ -77,6 +80,7 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
       : `workers that are gone still have rows, which get no traffic: ${named(names, ", ")}. Delete them with \`patina workers remove NAME\``;
   });
   watchHidden(daemon, workers, vouching, lifeCycle);
+  watchUnconfirmed(daemon, vouching);
   daemon.watchFinding("unfinished-shutdown", () => {
     const sinceMs = Math.max(startedMs, store.orders.of(self).shutdown?.atMs ?? Infinity);
     return daemon.now().wallMs - sinceMs < SHUTDOWN_MS_MAX
@@ -146,6 +150,21 @@ function watchHidden(daemon: HostAgent, workers: Workers, vouching: Vouching, li
     hidden.forget();
     daemon.lookAtFinding("hidden-machines");
   });
+}
+
+/** Every agent that demotes a worker reports it in the same words, so `status` prints one line for all of them. */
+function watchUnconfirmed(daemon: HostAgent, vouching: Vouching): void {
+  const demoted = new WithMachines(daemon, vouching);
+  const text = (): string | undefined => {
+    const names = vouching.unconfirmed.size === 0 ? [] : demoted.among(() => [...vouching.unconfirmed.keys()]);
+    const causes = [...vouching.unconfirmed].flatMap(([worker, cause]) =>
+      names.includes(worker) ? `${worker} (${UNCONFIRMED_TEXTS[cause]})` : [],
+    );
+    return causes.length === 0
+      ? undefined
+      : `traffic avoids ${named(causes.sort(), ", ")} wherever an app has other machines in this region. Check that worker's network and load`;
+  };
+  daemon.watchFinding("unconfirmed-worker", text, UNCONFIRMED_AFTER_SECONDS);
 }
 
 function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | undefined {

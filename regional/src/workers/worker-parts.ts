@@ -6,6 +6,7 @@ import { LifeCycle } from "./life-cycle.js";
 import { OwnName } from "./own-name.js";
 import { OwnReturn } from "./own-return.js";
 import { OwnRegistrars } from "./own-registrars.js";
+import { UnconfirmedWorkers } from "../machines/unconfirmed-workers.js";
 import { Vouching } from "../machines/vouching.js";
 import { Workers } from "../machines/workers.js";
 
@@ -21,12 +22,16 @@ export class WorkerParts {
   readonly lifeCycle: LifeCycle;
   readonly registrars: OwnRegistrars;
   readonly ownName: OwnName;
+  readonly #unconfirmed: UnconfirmedWorkers;
   readonly #ownReturn: OwnReturn;
   readonly #autoRemoval: AutoRemoval;
 
   constructor(daemon: HostAgent, { addressColumn, witness, silent }: WorkerOptions) {
     this.workers = new Workers(daemon, witness, silent);
+    // Listeners are called in order. This one comes first, so that no list shows a returning worker before it is demoted.
+    this.workers.onChanged(() => this.#unconfirmed.look());
     this.vouching = new Vouching(daemon, this.workers, addressColumn);
+    this.#unconfirmed = new UnconfirmedWorkers(daemon, this.workers, this.vouching);
     this.lifeCycle = new LifeCycle(daemon, this.workers, this.vouching);
     this.registrars = new OwnRegistrars(daemon, {
       isUp: (worker) => this.workers.heardOf(worker).length > 0,
@@ -55,6 +60,7 @@ export class WorkerParts {
   /** Call it every second. */
   tick(): void {
     this.workers.tick();
+    this.#unconfirmed.look();
     this.vouching.noteLapses(this.registrars.tick());
     this.ownName.tick();
     this.#ownReturn.tick();

@@ -10,6 +10,7 @@ import {
   isAllFailing,
   listMachines,
   type MachineRow,
+  demotedRows,
   reasonFor,
 } from "@patina/endpoints";
 import {
@@ -202,8 +203,9 @@ function placementText(app: string, { result, complete, regions, missing }: Plac
 function instancesText(regions: PlacementDocument["regions"]): string {
   const rows = regions.flatMap((of) => {
     const { region, instances } = of;
+    const demoted = demotedRows(of, defaultEndpointRules);
     const shown = (row: MachineRow): unknown => {
-      const reason = reasonFor(of, row)?.replace("worker-", "").replace("-", " ");
+      const reason = demoted.has(row) ? "unconfirmed" : reasonFor(of, row)?.replace("worker-", "").replace("-", " ");
       const { worker } = row;
       return reason === undefined ? worker : `${typeof worker === "string" ? worker : ""} (${reason})`;
     };

@@ -130,6 +130,11 @@ export class HostHistory {
         return this.#cut(host, verb === "site");
       case "wall":
         return this.#wall(host);
+      case "stall":
+        return (host.isStalled = true);
+      case "unstall":
+        world.unstall(host);
+        return true;
       case "crash":
         return !truth.offSinceMs.has(host) && this.#powerOff(host);
       case "stop":

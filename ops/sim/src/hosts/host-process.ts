@@ -90,6 +90,10 @@ export class HostProcess implements HostAgent {
     return this.agent.hasSynced;
   }
 
+  get freshness(): HostAgent["freshness"] {
+    return this.agent.freshness;
+  }
+
   get lapses(): HostAgent["lapses"] {
     return this.agent.lapses;
   }
@@ -123,8 +127,8 @@ export class HostProcess implements HostAgent {
     return this.agent.members();
   }
 
-  hasCaughtUpWith(node: string): boolean {
-    return this.agent.hasCaughtUpWith(node);
+  hasCaughtUpWith(node: string, untilMs?: number): boolean {
+    return this.agent.hasCaughtUpWith(node, untilMs);
   }
 
   async write(write: Write): Promise<WriteOutcome> {

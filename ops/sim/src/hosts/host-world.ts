@@ -22,6 +22,8 @@ export interface SimHost {
   readonly address: string;
   readonly disk: HostDisk;
   side: number;
+  /** Its datagrams arrive, and nothing that it sends over a stream does, much as behind a wrong MTU. */
+  isStalled?: boolean;
   /** Counts its processes. Inputs for an earlier one are dropped. */
   life: number;
   process: HostProcess | undefined;
@@ -120,6 +122,12 @@ export class HostWorld {
     this.#streams.breakParted(this.#queueMs);
   }
 
+  /** Ends a stall. The streams have lost frames, so they break. */
+  unstall(host: SimHost): void {
+    host.isStalled = false;
+    this.#streams.reset(host.index, this.#queueMs);
+  }
+
   async run(ms: number): Promise<void> {
     const endMs = this.#queueMs + ms;
     for (let next = this.#queue.pop(); next !== undefined; next = this.#queue.pop()) {
@@ -171,11 +179,12 @@ export class HostWorld {
     for (const effect of process?.agent.handle(input, process.now()) ?? []) this.#perform(host, effect);
   }
 
-  #perform({ index: node, life, address, process }: SimHost, effect: NodeEffect): void {
+  #perform({ index: node, life, address, process, isStalled }: SimHost, effect: NodeEffect): void {
     const nowMs = this.#queueMs;
     if (effect.kind === "wake")
       this.#deliver(node, life, nowMs + effect.afterMs, { kind: "wake", timer: effect.timer });
-    else if (effect.kind === "send") this.#streams.send({ node, life, stream: effect.stream }, effect.bytes, nowMs);
+    else if (effect.kind === "send")
+      this.#streams.send({ node, life, stream: effect.stream }, effect.bytes, nowMs, isStalled);
     else if (effect.kind === "close-stream")
       this.#streams.close({ node, life, stream: effect.stream }, effect.reason, nowMs);
     else if (effect.kind === "datagram") {

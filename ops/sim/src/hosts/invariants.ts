@@ -1,4 +1,5 @@
 /** What must hold in every history of hosts, judged by what really runs. `ops/guide/inside/hosts.md` has the limits. */
+import { ROLL_CALL } from "@patina/endpoints";
 import type { HostWorld, SimHost } from "./host-world.js";
 import type { Running } from "./routers.js";
 
@@ -45,6 +46,8 @@ export class Invariants {
   readonly #truth: Truth;
   /** By `AGENT MACHINE`, for dead machines that a settled agent has hidden: since when the host has been off. */
   readonly #hidden = new Map<string, number>();
+  /** By process, the dead machines that it has hidden while it reached a router, each with the time since which the host has been off. */
+  readonly #witnessed = new WeakMap<object, Map<string, number>>();
   readonly #readyProcesses = new WeakSet<object>();
   /** One side of a cut has been without routers, so the other may rightly have dropped its rows. */
   #wasUnwitnessed = false;
@@ -72,6 +75,7 @@ export class Invariants {
         this.violated("ready", `${id} was ready, and no longer is`);
       if (process.isReady) this.#readyProcesses.add(process);
     }
+    for (const agent of this.#world.running) this.#checkWitnessed(agent);
     for (const { id, host, status } of this.#truth.machines) {
       const offMs = this.#truth.offSinceMs.get(host);
       if (offMs === undefined || status === "void" || this.#truth.copied.has(host.worker)) continue;
@@ -95,6 +99,23 @@ export class Invariants {
       const other = this.#isBlind(agent) || this.#truth.copied.size > 0 ? passing : peer?.process.passing();
       if (other?.join() !== passing.join())
         this.violated("agreed", `${agent.id} and ${peer?.id} list different machines`);
+    }
+  }
+
+  /** While a router answers, a dead host's machines never pass again, however recently the host was declared dead. */
+  #checkWitnessed({ id: at, process, side }: Agent): void {
+    if (this.#world.routers.reaching(side).length === 0) return void this.#witnessed.delete(process);
+    const hidden = this.#witnessed.get(process) ?? new Map<string, number>();
+    this.#witnessed.set(process, hidden);
+    for (const { id, host, status } of this.#truth.machines) {
+      const offMs = this.#truth.offSinceMs.get(host);
+      if (offMs === undefined || status !== "written" || this.#truth.copied.has(host.worker)) continue;
+      const state = process.parts.workers.stateOf(host.disk.nodeId);
+      // A router still names a host for a moment after its last call.
+      if (state === "silent" && this.#world.nowMs - offMs > ROLL_CALL.heardMs + ROLL_CALL.validMs)
+        hidden.set(id, offMs);
+      else if (state === "doubted" && hidden.get(id) === offMs && process.passing().includes(id))
+        this.violated("revived", `the dead ${id} passes again at ${at}, although a router answers`);
     }
   }
 

@@ -17,6 +17,12 @@ const out = named("Out", () =>
         .optional()
         .describe("By worker, the ids of machines that came from a former host of that name."),
       departed: strings().optional().describe("Silent workers that have been gone for over an hour."),
+      unconfirmed: z
+        .record(z.string(), z.string())
+        .optional()
+        .describe(
+          "Running workers whose machines yield to others of the region, each with the cause: `late`, `returning` or `flapping`.",
+        ),
       checks: z.record(z.string(), z.string()).optional().describe("By id, the failed check of a stopped machine."),
     })
     .describe("Why machines get no traffic. `endpoints` takes it into account."),

@@ -79,8 +79,12 @@ export function entryOf(instance: Instance): object {
 }
 
 /** These reasons fail the service's check and not the node's, since another app of that node may still get traffic. */
-function isOfService(reason: Instance["reason"]): reason is "registrar-down" | "region-lost" | "former-host" {
-  return reason === "registrar-down" || reason === "region-lost" || reason === "former-host";
+function isOfService(
+  reason: Instance["reason"],
+): reason is "registrar-down" | "region-lost" | "former-host" | "unconfirmed" {
+  return (
+    reason === "registrar-down" || reason === "region-lost" || reason === "former-host" || reason === "unconfirmed"
+  );
 }
 
 export function workerCheck(instance: Instance) {

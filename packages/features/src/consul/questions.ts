@@ -1,5 +1,5 @@
 /** What each of Consul's reads selects from the catalog. A request without `dc` means every region that this agent follows. */
-import { tagsOf } from "@patina/endpoints";
+import { hasTags, type MachineRow, tagsOf } from "@patina/endpoints";
 import type { Catalog } from "@patina/view";
 import { ConsulError, type Self } from "@patina/consul-protocol";
 import { type Answers, defaultConsulLimits, type Question } from "./answers.js";
@@ -99,14 +99,21 @@ function checkKnown({ catalog, mayHave }: CatalogApi, { dc, filter, key }: Query
   }
 }
 
-export function select(catalog: Catalog, { dc, tags, nodeMeta }: Query, service: string | undefined): Instance[] {
+export function select(
+  catalog: Catalog,
+  { dc, tags, nodeMeta, filter }: Query,
+  service: string | undefined,
+): Instance[] {
+  // A filter is applied to the finished documents and may keep only unconfirmed machines, so those yield to no other.
+  const isAccepted = (row: MachineRow): boolean => filter === undefined && hasTags(row, tags);
+  const isSelective = filter !== undefined || tags.length > 0;
   // With a tag, all regions are judged together, or a silent former primary would be its own region's last resort.
   return (service === undefined ? catalog.apps() : [service]).flatMap((app) =>
     catalog
-      .machines(app, tags.length === 0 ? dc : undefined)
+      .machines(app, tags.length === 0 ? dc : undefined, isSelective ? isAccepted : undefined)
       .filter(({ region }) => (dc ?? region) === region)
       .filter(({ region }) => nodeMeta.every((pair) => pair === `region:${region}`))
-      .filter(({ row }) => tags.every((wanted) => tagsOf(row).some((tag) => tag.toLowerCase() === wanted)))
+      .filter(({ row }) => hasTags(row, tags))
       .map((machine) => ({ ...machine, app, nodeHost: catalog.nodeHost(app, machine) })),
   );
 }

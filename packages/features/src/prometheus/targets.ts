@@ -56,9 +56,9 @@ export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Genera
     yield { targets: [formatAddress(machine.host, port ?? machine.port)], labels: labelsOf(app, machine) };
 }
 
-/** A lost region's machines stay targets, so that their alerts fire. */
+/** The machines of a lost region or an unconfirmed worker stay targets, so that their alerts fire. */
 function isTarget({ isUsed, reason }: ListedMachine): boolean {
-  return isUsed || reason === "region-lost";
+  return isUsed || reason === "region-lost" || reason === "unconfirmed";
 }
 
 function labelsOf(app: string, { id, region, worker = "", health, row }: ListedMachine): Record<string, string> {

@@ -177,14 +177,15 @@ export class Marks {
   }
 
   /**
-   * Whether this copy has been current with a member at least once since that member joined or returned. In a large cluster, a member
-   * that this one never asks counts as caught up.
+   * Whether this copy has been current with a member at least once since that member joined or returned, or else up to `untilMs`.
+   * In a large cluster, a member that this one never asks counts as caught up, unless others report that it was late at `untilMs`.
    */
-  hasCaughtUpWith(node: NodeId): boolean {
+  hasCaughtUpWith(node: NodeId, untilMs = -Infinity): boolean {
     const { delivery } = this.#parts;
-    return (
-      this.#watermarks.get(node)?.currentAtMs !== undefined || (delivery.isRelayed && !delivery.keepsStreamTo(node))
-    );
+    const currentAtMs = this.#watermarks.get(node)?.currentAtMs;
+    if (currentAtMs !== undefined && currentAtMs >= untilMs) return true;
+    const isUnasked = delivery.isRelayed && !delivery.keepsStreamTo(node);
+    return isUnasked && (this.#told.get(node)?.currentAtMs ?? Infinity) >= untilMs;
   }
 
   /** A merge holds no version until it has ended, so its pieces show the progress. */

@@ -5,7 +5,13 @@
  *   loading ──every app has arrived──► known ──silent for keepMs──► lost        Any state becomes `known` once every app has arrived.
  *      └──failed──► unknown ──keepMs after the start──┘
  */
-import { type EndpointRules, type ListedMachine, listMachines, type RegionMachines } from "@patina/endpoints";
+import {
+  type EndpointRules,
+  type ListedMachine,
+  listMachines,
+  type MachineRow,
+  type RegionMachines,
+} from "@patina/endpoints";
 import { appNamed, AppNames } from "@patina/placement";
 import type { Cancel, Clock } from "../clock.js";
 import { machinesIn, type RegionLink } from "../sources/region-answers.js";
@@ -100,19 +106,22 @@ export class Catalog {
     return appNamed(name, this.#apps.has(lower), this.#names.spellingsOf(lower));
   }
 
-  /** Sorted by region and id, because Traefik pairs two answers by position. With a region, as if there were no others. */
-  machines(app: string, region?: string): readonly ListedMachine[] {
+  /** Sorted by region and id, because Traefik pairs two answers by position. With a region, as if there were no others. `isAccepted` is that of `listMachines`. */
+  machines(app: string, region?: string, isAccepted?: (row: MachineRow) => boolean): readonly ListedMachine[] {
     const known = this.#apps.get(app);
     if (known === undefined) return [];
-    const list = (): ListedMachine[] => {
+    const list = (accepts?: (row: MachineRow) => boolean): ListedMachine[] => {
       const parts = [...this.#regions].flatMap(([name, it]) =>
         it.sizes.has(app) ? (partOf(name, it, app) ?? []) : [],
       );
-      return listMachines(parts, this.#options.rules, region)
+      return listMachines(parts, this.#options.rules, region, accepts)
         .filter((it) => this.#regions.has(it.region)) // The copy of a moved machine may name any region.
         .sort((a, b) => compare(a.region, b.region) || compare(a.id, b.id));
     };
-    return region === undefined ? (known.machines ??= list()) : list();
+    if (region !== undefined) return list(isAccepted);
+    known.machines ??= list();
+    const dependsOnCaller = isAccepted !== undefined && known.machines.some(({ reason }) => reason === "unconfirmed");
+    return dependsOnCaller ? list(isAccepted) : known.machines;
   }
 
   /** The address of a machine's worker. Undefined if it is the machine's own, or the region's agent is of an earlier release. */

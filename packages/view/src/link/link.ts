@@ -57,7 +57,7 @@ export class Link<Part> {
 
   constructor(options: LinkOptions<Part>) {
     this.#options = options;
-    this.#contact = options.judgesContact === true ? new ContactWatch(options.config) : undefined;
+    this.#contact = options.isRegionSilent === undefined ? undefined : new ContactWatch(options.config);
     const tellAll = (request: LinkRequest): void => [this.#primary, this.#former].forEach((it) => it?.send(request));
     this.mirror = new Mirror({ ...options, tellAll, resumingMax: options.config.resumingMax });
   }
@@ -75,6 +75,11 @@ export class Link<Part> {
   /** Undefined while its region counts as live. */
   get contact(): Contact | undefined {
     return this.#contact?.verdict;
+  }
+
+  /** How long its region has been heard without a break. */
+  get heardForMs(): number {
+    return this.#contact?.heardForMs(this.#options.clock.monotonicMs()) ?? 0;
   }
 
   get isMinority(): boolean {
@@ -368,9 +373,11 @@ export class Link<Part> {
   /** Returns whether the verdict has changed. */
   #judgeContact(): boolean {
     const [{ contact, isMinority }, primary, { clock, config }] = [this, this.#primary, this.#options];
+    // An agent that answers but cannot speak for its region is proof of trouble there.
+    const isRegionAtFault = (): boolean => this.#failure === undefined || this.#options.isRegionSilent?.() === true;
     if (this.#failure === undefined && primary?.speaksForRegion === true)
       this.#contact?.heard(clock.monotonicMs(), primary.isWitnessed);
-    else this.#contact?.unheard(clock.monotonicMs(), this.isSilent ? config.failAfterMs : 0);
+    else this.#contact?.unheard(clock.monotonicMs(), this.isSilent ? config.failAfterMs : 0, isRegionAtFault);
     return this.contact !== contact || this.isMinority !== isMinority;
   }
 

@@ -17,8 +17,11 @@ export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMa
   readonly generation?: () => number;
   /** False if a late agent is waited for. */
   readonly mayHedge?: () => boolean;
-  /** True for a router's link to a region, which decides whether that region is lost. */
-  readonly judgesContact?: boolean;
+  /**
+   * Only for a router's link to a region, which then decides whether that region is lost. Returns whether a silence is known to be the
+   * region's, and not this router's own.
+   */
+  readonly isRegionSilent?: () => boolean;
   /** An app's state has arrived. */
   readonly onUpdate?: (() => void) | undefined;
   readonly onRegions?: (regions: readonly KnownPlace[]) => void;

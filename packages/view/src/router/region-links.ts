@@ -157,6 +157,14 @@ export class RegionLinks {
     this.unheard = { all: silentFor(Math.min(overdueMs, staleMs)), overdue: silentFor(overdueMs) };
   }
 
+  /** No router has had the region's heartbeat lately, although this one has been in steady contact with another region. */
+  #isSilentForAll(region: string): boolean {
+    const { clock, config, linkConfig, map } = this.#options;
+    const { ageMs } = gradeOf(map().regions.get(region), clock.now(), config);
+    const isConnected = [...this.#linked.values()].some(({ link }) => link.heardForMs >= linkConfig.lostAfterMs);
+    return isConnected && ageMs >= linkConfig.lostAfterMs;
+  }
+
   #noteDoubts(doubts: string): void {
     if (doubts === this.#doubts) return;
     this.#doubts = doubts;
@@ -172,7 +180,7 @@ export class RegionLinks {
       connect,
       onUpdate,
       columns: this.columns,
-      judgesContact: true,
+      isRegionSilent: () => this.#isSilentForAll(region),
       sizeOf: sizeOfRegionPart,
       agents: () => map().regions.get(region)?.apis ?? [],
       generation: () => map().regions.get(region)?.generation ?? 0,

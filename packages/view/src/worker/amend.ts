@@ -15,7 +15,7 @@ export interface Knowledge {
 
 /** The same object if the worker has nothing to add. */
 export function amended(told: RegionPart, knowledge: Knowledge): RegionPart {
-  return withOwnWorker(withOwnWrites(told, knowledge), knowledge);
+  return withOwnConfirmed(withOwnWorker(withOwnWrites(told, knowledge), knowledge), knowledge);
 }
 
 function withOwnWrites(told: RegionPart, { worker, own, rules, hasWritten }: Knowledge): RegionPart {
@@ -38,6 +38,14 @@ function withOwnWrites(told: RegionPart, { worker, own, rules, hasWritten }: Kno
   ];
   if (told.class === null) return { ...own, machines };
   return { ...told, class: own.class === "serving" ? own.class : told.class, machines };
+}
+
+/** The region may lack this worker's changes, but the worker has just added them. */
+function withOwnConfirmed(told: RegionPart, { worker }: Knowledge): RegionPart {
+  const { unconfirmed = {}, ...out } = told.out ?? {};
+  if (worker === undefined || !Object.hasOwn(unconfirmed, worker)) return told;
+  const others = Object.entries(unconfirmed).filter(([name]) => name !== worker);
+  return { ...told, out: others.length === 0 ? out : { ...out, unconfirmed: Object.fromEntries(others) } };
 }
 
 /** An exclusion in `out` still hides the machines. So does what the worker has said about itself and its registrars behind the cut. */

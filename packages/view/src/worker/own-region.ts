@@ -18,6 +18,8 @@ export interface OwnRegion {
   cutOffSinceMs?(): number | undefined;
   /** It is cut off, but routers tell it which of the others run. */
   isWitnessed?(): boolean;
+  /** It is cut off, and the other hosts of its region do not answer on any port. So its proxies cannot reach their machines either. */
+  reachesNoPeer?(): boolean;
   /** The listener is called with an app or name that may have changed, or with undefined for all. */
   onChanged(listener: (app: string | undefined) => void): void;
 }

@@ -110,16 +110,13 @@ export class WorkerSource implements ViewSource {
 
   /**
    * How the own region stands while this worker hears less than half of it. Without a router, the worker is more likely to be cut off than
-   * its region is to be lost.
+   * its region is to be lost. If a router reaches a current agent, the region is whole, and usually only this host's gossip port is closed.
    */
   ownStanding(hearsRouter: boolean): Pick<PlacedRegion, "contact" | "minority"> {
-    if (this.#isMinority) return AS_MINORITY;
-    return hearsRouter && this.#options.clock.monotonicMs() >= this.#lostAtMs ? { contact: "lost" } : {};
-  }
-
-  /** If a router reaches a current agent, the region is whole, and this worker has lost its way to it. */
-  get #isMinority(): boolean {
-    return this.#options.own.isWitnessed?.() === true && !this.borrowed.isCurrent;
+    const { own, clock } = this.#options;
+    if (this.borrowed.isCurrent && own.reachesNoPeer?.() !== true) return {};
+    if (!this.borrowed.isCurrent && own.isWitnessed?.() === true) return AS_MINORITY;
+    return hearsRouter && clock.monotonicMs() >= this.#lostAtMs ? { contact: "lost" } : {};
   }
 
   get #lostAtMs(): number {

@@ -1,0 +1,117 @@
+/**
+ * Decides which running workers this agent cannot confirm, so that lists prefer the machines of other workers in the same region.
+ * It changes no host's state and records nothing. Decision 96 has the reasons.
+ */
+import type { AgentSeen } from "./host-states.js";
+import type { Unconfirmed } from "./out.js";
+
+export const CONFIRMATION = {
+  /** A worker is `late` once this copy may lack changes that the worker made this long ago. */
+  behindMs: 8000,
+  /** This agent must also have seen the delay for this long, because its estimate of a new process's lag may be far too high. */
+  seenLateMs: 5000,
+  /** A worker is `flapping` if it drops out again within this time of a return, and until it has been steady for as long. */
+  steadyMs: 30_000,
+  /** If a larger share of the running workers is unconfirmed, the fault is probably at this agent, or too widespread to route around. */
+  shareMax: 1 / 3,
+} as const;
+
+/** Another agent of the region, as this one sees it. */
+export interface Peer {
+  readonly node: string;
+  readonly worker: string;
+  readonly state: AgentSeen["state"];
+  /** Changes with each start of its process. */
+  readonly boot: number;
+  /** Its latest changes are overdue here. */
+  readonly isLate: boolean;
+}
+
+/** The judging agent. */
+export interface Reader {
+  readonly worker: string;
+  /** Its copy as a whole is current. */
+  readonly isCurrent: boolean;
+  /** It hears less than half of its region, so a peer's silence may be its own fault. */
+  readonly isCutOff: boolean;
+  /** Whether this copy has every change that the node made before that time. */
+  hasCaughtUpWith(node: string, untilMs: number): boolean;
+}
+
+/** What this agent remembers of a peer that has had trouble lately. */
+interface Trouble {
+  boot: number;
+  lateSinceMs?: number | undefined;
+  isLagging?: boolean;
+  /** When it was last seen dead. Set until it has caught up with that time. */
+  deadAtMs?: number | undefined;
+  /** Set while it is out of contact: declared dead, or both suspected and late. */
+  isOut?: boolean;
+  /** When its last loss of contact ended. Set until it has been steady for long enough. */
+  backAtMs?: number | undefined;
+  isFlapping?: boolean;
+}
+
+export class Confirmation {
+  readonly #troubles = new Map<string, Trouble>();
+
+  /** Returns the unconfirmed workers, each with the cause. Call it every second, and whenever a member's state changes. */
+  look(peers: readonly Peer[], reader: Reader, nowMs: number): Map<string, Unconfirmed> {
+    const known = new Set(peers.map(({ node }) => node));
+    for (const node of this.#troubles.keys()) if (!known.has(node)) this.#troubles.delete(node);
+    const unconfirmed = new Map<string, Unconfirmed>();
+    const confirmed = new Set([reader.worker]);
+    for (const peer of peers) {
+      const cause = this.#judge(peer, reader, nowMs);
+      if (peer.state === "dead") continue;
+      if (cause !== undefined) unconfirmed.set(peer.worker, cause);
+      else if (peer.state !== "left") confirmed.add(peer.worker);
+    }
+    for (const worker of confirmed) unconfirmed.delete(worker);
+    const isTooMany = unconfirmed.size > (unconfirmed.size + confirmed.size) * CONFIRMATION.shareMax;
+    return isTooMany ? new Map<string, Unconfirmed>() : unconfirmed;
+  }
+
+  #judge(peer: Peer, reader: Reader, nowMs: number): Unconfirmed | undefined {
+    const { node, state, boot, isLate } = peer;
+    // An agent that has said goodbye is restarting in order, which is neither a return nor a flap.
+    if (state === "left") return void this.#troubles.delete(node);
+    if (!isLate && state !== "dead" && !this.#troubles.has(node)) return undefined;
+    const before = this.#troubles.get(node);
+    // A new process has not flapped or lagged, even if its predecessor has. It still has to catch up after a death.
+    const trouble: Trouble = before?.boot === boot ? before : { boot, deadAtMs: before?.deadAtMs };
+    noteLag(trouble, peer, reader, nowMs);
+    noteContact(trouble, peer, reader, nowMs);
+    const { lateSinceMs, deadAtMs, backAtMs, isOut, isFlapping, isLagging } = trouble;
+    if (isOut === true || (lateSinceMs ?? deadAtMs ?? backAtMs) !== undefined) this.#troubles.set(node, trouble);
+    else this.#troubles.delete(node);
+    if (isFlapping === true) return "flapping";
+    if (deadAtMs !== undefined) return "returning";
+    return isLagging === true && reader.isCurrent ? "late" : undefined;
+  }
+}
+
+/** A lag ends only when the peer is no longer late at all, so that a lag near the limit does not move traffic back and forth. */
+function noteLag(trouble: Trouble, { node, state, isLate }: Peer, reader: Reader, nowMs: number): void {
+  trouble.lateSinceMs = isLate ? (trouble.lateSinceMs ?? nowMs) : undefined;
+  const isSeen = nowMs - (trouble.lateSinceMs ?? Infinity) >= CONFIRMATION.seenLateMs;
+  trouble.isLagging =
+    isSeen && (trouble.isLagging === true || !reader.hasCaughtUpWith(node, nowMs - CONFIRMATION.behindMs));
+  if (state === "dead") trouble.deadAtMs = nowMs;
+  else if (trouble.deadAtMs !== undefined && reader.hasCaughtUpWith(node, trouble.deadAtMs))
+    trouble.deadAtMs = undefined;
+}
+
+function noteContact(trouble: Trouble, { state, isLate }: Peer, reader: Reader, nowMs: number): void {
+  if (reader.isCutOff) {
+    Object.assign(trouble, { isOut: false, backAtMs: undefined, isFlapping: false });
+  } else if (state === "dead" || (state === "suspect" && isLate)) {
+    trouble.isFlapping ||= trouble.isOut !== true && trouble.backAtMs !== undefined;
+    trouble.isOut = true;
+  } else if (trouble.isOut === true) {
+    if (state === "alive" && !isLate && trouble.deadAtMs === undefined)
+      Object.assign(trouble, { isOut: false, backAtMs: nowMs });
+  } else if (nowMs - (trouble.backAtMs ?? Infinity) >= CONFIRMATION.steadyMs) {
+    Object.assign(trouble, { backAtMs: undefined, isFlapping: false });
+  }
+}

@@ -1,0 +1,82 @@
+/** An unconfirmed worker's machines yield to confirmed ones of the same region, and nothing else changes. */
+import { defaultEndpointRules, type MachineRow } from "@patina/endpoints";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { type CallerList, callerList, type Question } from "./caller-list.js";
+import type { PlacedRegion } from "./merge.js";
+
+const NAMES = ["iad", "fra", "syd"];
+const places = new Map(NAMES.map((name, at) => [name, { lat: 0, lon: 10 * at }]));
+const [LATE, WELL, DOWN] = [{ worker: "late" }, { worker: "well" }, { worker: "down" }];
+
+function region(name: string, rows: readonly MachineRow[], more: Partial<PlacedRegion> = {}): PlacedRegion {
+  const instances = rows.map((row, n) => ({ id: `${name}${n}`, address: `${name}:${n + 1}`, ...row }));
+  const said = { hosts: { worker: { down: "dead" } }, out: { unconfirmed: { late: "late" } } } as const;
+  return { region: name, grade: "live", ageMs: 0, source: "region", instances, ...said, ...more };
+}
+
+function listOf(regions: readonly PlacedRegion[], question: Question, spills = false): CallerList {
+  const placement = { app: "db", result: "found", complete: true, regions, missing: [] } as const;
+  return callerList(
+    { placement },
+    { near: "iad", ...question },
+    { rules: { ...defaultEndpointRules, spills }, places },
+  );
+}
+
+test.each<[string, MachineRow[], Question, string]>([
+  ["yields to a confirmed machine of its region", [LATE, WELL], {}, "iad1 fra0"],
+  ["keeps its traffic if it is the only one there", [LATE], {}, "iad0 fra0"],
+  ["does not yield to a silent worker", [LATE, DOWN], {}, "iad0 fra0"],
+  ["does not yield to a stopped machine", [LATE, { ...WELL, state: "stopped" }], {}, "iad0 fra0"],
+  ["keeps a tag that no confirmed machine has", [{ ...LATE, tags: "primary" }, WELL], { tags: ["primary"] }, "iad0"],
+  [
+    "loses a tag to its successor",
+    [LATE, WELL].map((it) => ({ ...it, tags: "Primary" })),
+    { tags: ["primary"] },
+    "iad1",
+  ],
+  ["is not replaced by a far machine among the nearest", [LATE, WELL], { nearest: { count: 2, seed: "" } }, "iad1"],
+])("an unconfirmed machine %s", (_, rows, question, ids) => {
+  const { endpoints = [] } = listOf([region("iad", rows), region("fra", [WELL])], question);
+  expect(endpoints.map(({ id }) => id).join(" ")).toBe(ids);
+  expect(endpoints.filter(({ health }) => health !== "passing")).toEqual([]);
+});
+
+test("demotion changes no region's share, empties no region's list, and adds no machine", () => {
+  const row = fc.record({
+    worker: fc.constantFrom("late", "late", "well", "down"),
+    state: fc.constantFrom("started", "started", "stopped"),
+    tags: fc.constantFrom("", "primary"),
+  });
+  const standing = fc.constantFrom<Partial<PlacedRegion>>(
+    {},
+    {},
+    { contact: "lost" },
+    { contact: "returning" },
+    { contact: "returning", minority: true },
+  );
+  const fleet = fc.array(fc.tuple(fc.array(row, { maxLength: 8 }), standing), { minLength: 3, maxLength: 3 });
+  const asked = fc.constantFrom<Question>(
+    {},
+    { tags: ["primary"] },
+    { regions: "first" },
+    { regions: ["fra"] },
+    { nearest: { count: 1, seed: "a" } },
+    { nearest: { count: 4, seed: "b" } },
+  );
+  const regionsIn = ({ endpoints = [] }: CallerList): Set<string> => new Set(endpoints.map((it) => it.region));
+  const sharesIn = ({ regions }: CallerList) => regions.map(({ region, share, reason }) => [region, share, reason]);
+  const property = fc.property(fleet, asked, fc.boolean(), (drawn, question, spills) => {
+    const regions = drawn.map(([rows, more], at) => region(NAMES[at] ?? "", rows, more));
+    const plain = regions.map((it) => ({ ...it, out: {} }));
+    const [before, after] = [listOf(plain, question, spills), listOf(regions, question, spills)];
+    expect([sharesIn(after), regionsIn(after), after.result]).toEqual([
+      sharesIn(before),
+      regionsIn(before),
+      before.result,
+    ]);
+    expect(after.endpoints?.length ?? 0).toBeLessThanOrEqual(before.endpoints?.length ?? 0);
+  });
+  fc.assert(property, { numRuns: 2000 });
+});

@@ -1,0 +1,42 @@
+/** Follows the running workers that this agent cannot confirm. `confirmation.ts` in `@patina/endpoints` has the rules. */
+import { Confirmation, type Peer, type Unconfirmed } from "@patina/endpoints";
+import type { HostAgent } from "./host-agent.js";
+import type { Vouching } from "./vouching.js";
+import type { Workers } from "./workers.js";
+
+type Inputs = Pick<
+  HostAgent,
+  "freshness" | "hasCaughtUpWith" | "hasSynced" | "log" | "members" | "nodeId" | "now" | "store"
+>;
+
+export class UnconfirmedWorkers {
+  readonly #daemon: Inputs;
+  readonly #workers: Workers;
+  readonly #vouching: Vouching;
+  readonly #confirmation = new Confirmation();
+
+  constructor(daemon: Inputs, workers: Workers, vouching: Vouching) {
+    this.#daemon = daemon;
+    this.#workers = workers;
+    this.#vouching = vouching;
+  }
+
+  /** Call it every second, and whenever a worker goes down or returns. */
+  look(): void {
+    const { freshness, store, nodeId, hasSynced, log } = this.#daemon;
+    const names = store.workers.all();
+    const peers = this.#daemon.members().flatMap(({ nodeId: node, state, boot }): Peer[] => {
+      const worker = node === nodeId ? undefined : names.get(node);
+      return worker === undefined ? [] : [{ node, worker, state, boot, isLate: freshness.late.has(node) }];
+    });
+    const reader = {
+      worker: store.owners.self.worker,
+      isCurrent: hasSynced && freshness.staleSinceMs === undefined,
+      isCutOff: this.#workers.cutOffSinceMs !== undefined,
+      hasCaughtUpWith: (node: string, untilMs: number) => this.#daemon.hasCaughtUpWith(node, untilMs),
+    };
+    const unconfirmed = this.#confirmation.look(peers, reader, this.#daemon.now().monotonicMs);
+    if (this.#vouching.noteUnconfirmed(unconfirmed))
+      log.info({ unconfirmed: Object.fromEntries<Unconfirmed>(unconfirmed) }, "the unconfirmed workers have changed");
+  }
+}

@@ -22,6 +22,8 @@ export interface Hold {
 const HOLD: Hold = { minMs: 22_000, quietMs: 10_000, maxMs: 60_000 };
 /** For faults that are over before the requests are judged. */
 const BRIEF: Hold = { ...HOLD, minMs: 12_000 };
+/** A wrong MTU begins to matter with the deploy's next step. */
+const LATE_ONSET: Hold = { ...HOLD, minMs: 28_000 };
 /** By default, HAProxy drops its servers after 30 s without an answer. */
 const ABSENT_AGENT: Hold = { ...HOLD, minMs: 40_000 };
 export const FLAP = { downMs: 9000, upMs: 5000 } as const;
@@ -100,9 +102,9 @@ export const CASES: readonly Case[] = [
   atRouter("mute"),
   of("service-crash", ["near-worker"], "recovers"),
   of("closed-gossip", ["near-worker"], "own-dns"),
-  atRouter("mtu"),
+  { ...atRouter("mtu"), hold: LATE_ONSET },
   of("mute", WORKERS, "own-dns"),
-  of("mtu", WORKERS, "own-dns"),
+  of("mtu", WORKERS, "own-dns", LATE_ONSET),
   of("both-routers", ["router"], "recovers"),
   of("lost-global-tier", [], "far-callers"),
   of("bulk-load", ["near-worker"], "flawless"),

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "nod
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { must } from "@patina/base";
+import { must, Rng } from "@patina/base";
 import { expectThat, type Fleet, type Host, startProgram, STRACE, until } from "@patina/testkit";
 import { type FaultName, FLAP, GLOBAL, NEAR } from "./cases.js";
 import { CRASH_SIGNAL, sharedMs } from "./host/order.js";
@@ -11,6 +11,8 @@ import type { Stage } from "./stage.js";
 
 const SYNC_MS = 2000;
 const MTU_BYTES = 1400;
+const META = { keys: 6, bytes: 500 } as const;
+const STALLED = ["stalled-replication", "overdue-changes"];
 const LOSS_PERCENT = 10;
 /** Longer than the ten seconds after which a router counts a region as lost. */
 const ROUTER_CUT_MS = 15_000;
@@ -134,6 +136,23 @@ const packetLoss: AtHost = (stage, host) => {
   return dropping(stage, host, ...kinds.map((it) => ({ ...it, percent: LOSS_PERCENT })));
 };
 
+/** Small rows would fit through, so the deploy's machines get more metadata than a packet holds, also after compression. */
+const wrongMtu: AtHost = (stage, host) => {
+  const rng = new Rng(1);
+  const noise = (): string => Array.from({ length: META.bytes }, () => rng.below(36).toString(36)).join("");
+  const drop = dropping(stage, host, { aboveBytes: MTU_BYTES });
+  stage.setMeta(Object.fromEntries(Array.from({ length: META.keys }, (_, n) => [`noise${n}`, noise()])));
+  const prove = async (): Promise<void> => {
+    await drop.prove();
+    if (host.cluster !== GLOBAL) await untilReports(stage.fleet.hosts(host.cluster), STALLED);
+  };
+  const end = async (): Promise<void> => {
+    stage.setMeta({});
+    await drop.end?.();
+  };
+  return { prove, end };
+};
+
 const clock: AtHost = async (_, host) => {
   await host.setClock({ hours: 1 });
   return {
@@ -227,7 +246,7 @@ export const FAULTS: Readonly<Record<FaultName, Fault>> = {
   "slow-syncs": each(slowSyncs),
   mute: each((stage, host) => dropping(stage, host, { oneWay: true })),
   "packet-loss": each(packetLoss),
-  mtu: each((stage, host) => dropping(stage, host, { aboveBytes: MTU_BYTES })),
+  mtu: each(wrongMtu),
   clock: each(clock),
   "service-crash": each(serviceCrash),
   "closed-gossip": each((stage, host) => dropping(stage, host, { toPort: portIn(host.gossip) })),

@@ -1,12 +1,12 @@
 /** The fleet that all cases share, with the registrar, the machines and the three clients of each worker. */
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { must } from "@patina/base";
 import { CHECKOUT, DNS_DOMAIN, Fleet, type Host, manualBlocks, patinaIn, type Service } from "@patina/testkit";
 import { FAR_CALLERS, GLOBAL, NEAR, OTHER } from "./cases.js";
 import { portOf, withResolvers } from "./haproxy.js";
-import { APP, type HostOrder } from "./host/order.js";
+import { APP, type HostOrder, META_FILE } from "./host/order.js";
 import { type Caller, CLIENTS, type Run } from "./judge.js";
 import { Traffic } from "./traffic.js";
 
@@ -82,6 +82,14 @@ export class Stage {
       const token = await this.fleet.token(region, "read");
       const workers = this.fleet.hosts(region).slice(0, region === FAR_CALLERS ? 1 : undefined);
       for (const worker of workers) this.#programs.set(worker, this.#startPrograms(worker, token));
+    }
+  }
+
+  /** The machines that the deploy starts from now on get this metadata. */
+  setMeta(meta: Readonly<Record<string, string>>): void {
+    for (const { etc } of this.fleet.workers) {
+      writeFileSync(join(etc, "meta.new"), JSON.stringify(meta));
+      renameSync(join(etc, "meta.new"), join(etc, META_FILE));
     }
   }
 

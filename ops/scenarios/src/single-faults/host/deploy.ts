@@ -1,11 +1,11 @@
 /** A worker's machines, which are HTTP servers, and the deploy that keeps replacing them as the guide advises. */
 import { once } from "node:events";
-import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { ask } from "./ask.js";
-import { APP, type HostOrder, sharedMs } from "./order.js";
+import { APP, type HostOrder, META_FILE, sharedMs } from "./order.js";
 
 const REPLACE_EVERY_MS = 6000;
 /** Gives each machine a port of its own. */
@@ -58,7 +58,9 @@ export class Deploy {
     this.#servers.set(port, server);
     await once(server.listen(port), "listening");
     const draft = join(this.#places.servicesDir, "..", "service.new");
-    writeFileSync(draft, JSON.stringify({ id: `${APP}-${port}`, name: APP, port, check: { http: "/" } }));
+    const metaFile = join(this.#places.servicesDir, "..", META_FILE);
+    const meta: unknown = existsSync(metaFile) ? JSON.parse(readFileSync(metaFile, "utf8")) : {};
+    writeFileSync(draft, JSON.stringify({ id: `${APP}-${port}`, name: APP, port, meta, check: { http: "/" } }));
     renameSync(draft, this.#fileOf(port));
     await this.#until(async () => (await this.#row(port))?.body.includes('"started"') === true);
     return port;

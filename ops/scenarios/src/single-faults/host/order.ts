@@ -7,6 +7,9 @@ export const APP = "hello";
 /** Closes the ports of the worker's machines and pauses its deploy. The second time, it opens them again. */
 export const CRASH_SIGNAL = "SIGUSR2";
 
+/** While this file lies beside a worker's directory of services, its new machines get that file's content as their `meta`. */
+export const META_FILE = "meta.json";
+
 /** The program's argument. */
 export interface HostOrder {
   readonly host: string;

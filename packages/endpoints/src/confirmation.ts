@@ -35,7 +35,7 @@ export interface Reader {
   /** It hears less than half of its region, so a peer's silence may be its own fault. */
   readonly isCutOff: boolean;
   /** Whether this copy has every change that the node made before that time. */
-  hasCaughtUpWith(node: string, untilMs: number): boolean;
+  readonly hasCaughtUpWith: (node: string, untilMs: number) => boolean;
 }
 
 /** What this agent remembers of a peer that has had trouble lately. */
@@ -61,8 +61,12 @@ export class Confirmation {
     for (const node of this.#troubles.keys()) if (!known.has(node)) this.#troubles.delete(node);
     const unconfirmed = new Map<string, Unconfirmed>();
     const confirmed = new Set([reader.worker]);
+    // An agent whose own link drops finds most peers late seconds before it suspects enough of them to be in a minority.
+    const expected = peers.filter(({ state, isLate }) => isLate || state === "alive" || state === "suspect");
+    const isCutOff = reader.isCutOff || expected.filter(({ isLate }) => isLate).length * 2 > expected.length;
+    const judging = { ...reader, isCutOff };
     for (const peer of peers) {
-      const cause = this.#judge(peer, reader, nowMs);
+      const cause = this.#judge(peer, judging, nowMs);
       if (peer.state === "dead") continue;
       if (cause !== undefined) unconfirmed.set(peer.worker, cause);
       else if (peer.state !== "left") confirmed.add(peer.worker);

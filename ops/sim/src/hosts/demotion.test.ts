@@ -109,3 +109,9 @@ test.each(SEEDS)(
     expect(counts).toEqual(counts.toSorted((one, other) => other - one));
   },
 );
+
+test.each(SEEDS)("a flapping worker of a larger region calls no other flapping, with seed %i", async (seed) => {
+  const { lists, demotions } = await play("wait 1s", repeated(FLAP, 6), "a", { seed, hosts: 6 });
+  expect(changesOf(lists.slice(2 * 14))).toEqual(["a1 c1 d1 e1 f1"]);
+  expect(demotions.filter((it) => it.endsWith("flapping") && !it.endsWith("b flapping"))).toEqual([]);
+});

@@ -10,6 +10,8 @@ export const DELAYS_MS = {
   return: 70_000,
   /** Until answers are right again after an accident has ended, or the clocks have jumped. */
   recovery: 15_000,
+  /** A worker that loses contact again within this time counts as flapping, and has its traffic back only this long after its return. */
+  steady: 45_000,
   /** Until `patina status` fails while an answer is wrong. */
   notice: 10_000,
   /** Until `patina status` names an app that is hurt, and no longer names one that has recovered. */

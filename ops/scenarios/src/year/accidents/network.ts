@@ -64,8 +64,8 @@ export function cutRegion({ fleet, blank, verdicts }: Scene, rng: Rng): Happenin
 }
 
 /**
- * A worker loses these packets to and from the rest of its region, while routers reach both sides. Lag hides no machine: only a side
- * that hears no probes may take the other for dead. Other regions' machines stay right everywhere.
+ * A worker loses these packets to and from the rest of its region, while routers reach both sides. Only a side that hears no probes may
+ * take the other for dead, but a majority may demote the worker's machines once its changes are late. Other regions' machines stay right everywhere.
  */
 export function dropInRegion(packets: Packets): Prepare {
   return (scene, rng) => {
@@ -80,11 +80,13 @@ export function dropInRegion(packets: Packets): Prepare {
       // Routers turn to the majority. In an even split, each stays with one side.
       return worker === host || peers.length === 1;
     };
+    const isDemoted = ({ at, through, machine }: WrongEndpoint): boolean =>
+      peers.length > 1 && machine.worker === host && (at !== host || through === "placement");
     const allowance: Allowance = {
-      ageless: (wrong) => stopsProbes && wrong.kind === "missing" && isAcross(wrong),
+      ageless: (wrong) => wrong.kind === "missing" && ((stopsProbes && isAcross(wrong)) || isDemoted(wrong)),
       endpoints: (wrong) => {
         const { at, kind, machine, changedMs } = wrong;
-        // A worker that hears a router, but less than half of its region, ranks that region last.
+        // A worker that hears a router, but less than half of its region, may rank that region last.
         const isLost = stopsProbes && at === host && machine.worker === host && kind === "missing";
         return isLost || (isAcross(wrong) && isRecent(changedMs));
       },

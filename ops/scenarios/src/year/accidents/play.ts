@@ -42,10 +42,12 @@ export async function playAccident(
   meanwhile?: () => Promise<void>,
 ): Promise<void> {
   let endAllowance: ((afterMs: number) => void) | undefined;
+  let endHit: (() => void) | undefined;
   const prepare = (): Fault | undefined => {
     const happening = PREPARE[planned.kind](scene, new Rng(planned.seed));
     if (happening === undefined) return undefined;
     endAllowance = scene.verdicts.allow({ ...happening.allowance, ...(meanwhile && happening.duringDays) });
+    endHit = scene.verdicts.hit(happening.to);
     let endOut: (() => void) | undefined;
     const begin = async (): Promise<void> => {
       await happening.begin();
@@ -62,5 +64,6 @@ export async function playAccident(
   };
   await playFault(planned, prepare, scene.say);
   if (endAllowance === undefined) await meanwhile?.();
+  endHit?.();
   endAllowance?.(DELAYS_MS.recovery);
 }

@@ -72,6 +72,8 @@ export class Verdicts {
   readonly #allowances = new Map<Allowance, number>();
   /** By region that the routers may have lost, when it must have its traffic back. */
   readonly #returnsMs = new Map<string, number>();
+  /** By the name of a host, when the last accident there ended. */
+  readonly #hitUntilMs = new Map<string, number>();
   readonly #wrong = new Map<string, Wrong>();
   readonly #say: (line: string) => void;
 
@@ -117,6 +119,21 @@ export class Verdicts {
     const lostMs = monotonicMs() + DELAYS_MS.loss;
     return () => {
       if (monotonicMs() > lostMs) this.#returnsMs.set(region, monotonicMs() + DELAYS_MS.return);
+    };
+  }
+
+  /**
+   * Notes an accident at this host, until the returned function is called. If it follows another one closely, the host may count as
+   * flapping, and its machines may stay out of the lists until it has been steady again.
+   */
+  hit(name: string): () => void {
+    const isRepeated = monotonicMs() < (this.#hitUntilMs.get(name) ?? -Infinity) + DELAYS_MS.steady;
+    this.#hitUntilMs.set(name, Infinity);
+    const ageless = ({ kind, machine }: WrongEndpoint): boolean => kind === "missing" && machine.worker.name === name;
+    const endAllowance = isRepeated ? this.allow({ ageless }) : undefined;
+    return () => {
+      this.#hitUntilMs.set(name, monotonicMs());
+      endAllowance?.(DELAYS_MS.steady);
     };
   }
 

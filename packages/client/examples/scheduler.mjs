@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
-import { connect, sql, transact } from "../bundle/index.js"; // In your own program: from "patina".
+import { connect, holdLease, sql, transact } from "../bundle/index.js"; // In your own program: from "patina".
 
 /** Proxies need a moment to hear that a machine has gone. */
 const SERVES_ON_MS = 10_000;
@@ -16,10 +16,12 @@ const { PATINA_ADDR = "http://127.0.0.1:7107", PATINA_TOKEN: token, PATINA_CA } 
 const patina = connect(PATINA_ADDR, { token, ca: PATINA_CA && readFileSync(PATINA_CA) });
 /** @type {Map<unknown, import("node:http").Server>} */
 const running = new Map();
+// Ten seconds after this program dies, the rows whose ids begin with the lease's prefix stop passing.
+const lease = await holdLease(patina, `${app.toLowerCase().replaceAll(/[^a-z0-9]/g, "-")}-scheduler`);
 
 /** A real scheduler starts a container here. This machine answers with its id. */
 async function start() {
-  const id = `${app}-${randomUUID()}`;
+  const id = lease.prefix + randomUUID();
   const server = createServer((_, response) => response.end(`${id}\n`));
   await once(server.listen(0, host), "listening");
   running.set(id, server);
@@ -38,8 +40,8 @@ const { results } = await transact(patina, [
   ),
 ]);
 console.log(`started ${count} machines, in place of ${results[0].rows_affected}`);
-// Patina does not check these machines, so their rows would pass although they have ended.
-process.on("SIGINT", () => void transact(patina, [deletion]).then(() => process.exit()));
+const leave = async () => transact(patina, [deletion]).then(async () => lease.release());
+process.on("SIGINT", () => void leave().then(() => process.exit()));
 
 for await (const rows of patina.live`SELECT id FROM machines WHERE app = ${app} AND worker = ${worker} AND state = 'stopped'`) {
   for (const { id: old } of rows) {

@@ -9,6 +9,7 @@
  * another package, or remove anything that a release has exported.
  */
 export { followApp, type FollowedApp, type LiveApp } from "./followed-app.js";
+export { holdLease, type Lease } from "./lease.js";
 export {
   type CallOptions,
   type Client,

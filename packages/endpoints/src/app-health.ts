@@ -35,7 +35,7 @@ export const CAUSE_TEXTS: Readonly<Record<Exclude<Cause, "unconfirmed">, string>
   renamed: "the worker has another name now",
   "former-host": "the machines came from a former host",
   "worker-down": "the worker is silent",
-  "registrar-down": "the registrar is silent",
+  "registrar-down": "the lease of a registrar or scheduler has expired",
   "failed-check": "checks fail",
   "invalid-address": "the address is invalid",
 };

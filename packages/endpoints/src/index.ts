@@ -83,13 +83,20 @@ export {
   UNCONFIRMED_TEXTS,
 } from "./out.js";
 export {
+  isAmongLapses,
   RegistrarLeases,
   UnwrittenLapses,
-  WORKER_SOURCES,
   type RegistrarReport,
   type RegistrarState,
   reportIn,
 } from "./registrar-leases.js";
+export {
+  couldCoverPods,
+  isSchedulerLease,
+  LEASE_NAME_CHARS_MAX,
+  SCHEDULER_LEASES_MAX,
+  WORKER_SOURCES,
+} from "./scheduler-leases.js";
 export { type AgentSeen, HOST_STATES, type HostState, isHeard } from "./host-states.js";
 export { type Roll, ROLL_CALL, RollCall, Rolls } from "./roll-call.js";
 export { type Absence, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";

@@ -1,7 +1,7 @@
 /** Which machines are the last resort, and which are in no list. */
 import { expect, test } from "vitest";
 import { defaultEndpointRules as rules, listMachines, machineIdOf, type RegionMachines, whyOut } from "./judge.js";
-import type { Out } from "./out.js";
+import { type Out, reasonOf } from "./out.js";
 
 const row = { id: "w/file/a", worker: "w", state: "started", address: "10.0.0.1:80" };
 const region = (out: Out, isDown = false): RegionMachines => {
@@ -30,6 +30,14 @@ test("the machine of a silent worker or registrar is used only while none passes
 
 test("a silent registrar concerns only its own rows", () => {
   expect(used(region({ registrars: ["w/docker/", "v/file/"] }))).toEqual(["w/file/a passing"]);
+});
+
+test("a lease does not cover the rows of another worker whose name has a slash", () => {
+  const prefixes = ["a/b/", "a/b/c/"];
+  const reason = (worker: string, prefix: string) =>
+    reasonOf({ id: "a/b/c/1", worker, isWorkerDown: false }, { registrars: [prefix] });
+  expect(prefixes.map((prefix) => reason("a", prefix))).toEqual(["registrar-down", undefined]);
+  expect(prefixes.map((prefix) => reason("a/b", prefix))).toEqual([undefined, "registrar-down"]);
 });
 
 test("each machine that does not pass has a reason", () => {

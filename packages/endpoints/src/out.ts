@@ -54,7 +54,7 @@ export const REASON_TEXTS: Readonly<Record<Reason, string>> = {
   "former-host": "it came from a former host with its worker's name",
   "worker-down": "its worker's agent does not answer",
   unconfirmed: "its worker cannot be confirmed, so other machines of its region are preferred",
-  "registrar-down": "its registrar does not run",
+  "registrar-down": "the lease of its registrar or scheduler has expired",
 };
 
 export interface MachineOnWorker {
@@ -70,8 +70,14 @@ export function reasonOf({ id, worker, isWorkerDown }: MachineOnWorker, out: Out
   if (out?.drained === true) return "region-drained";
   if (worker !== undefined && out?.former?.[worker]?.[id] === true) return "former-host";
   if (isWorkerDown) return "worker-down";
-  const isSilent = (prefix: string): boolean => id.startsWith(prefix) && prefix.startsWith(`${worker ?? "k8s"}/`);
+  const isSilent = (prefix: string): boolean => id.startsWith(prefix) && isLeaseOf(worker, prefix);
   return out?.registrars?.some(isSilent) === true ? "registrar-down" : undefined;
+}
+
+/** A worker's name may have a slash, so `a/b/` is a lease of the worker `a`, and not of the worker `a/b`. */
+function isLeaseOf(worker: string | undefined, prefix: string): boolean {
+  if (worker === undefined) return prefix.startsWith("k8s/");
+  return prefix.startsWith(`${worker}/`) && prefix.indexOf("/", worker.length + 1) === prefix.length - 1;
 }
 
 /** Silence is no proof that a machine has ended, so such a machine is still better than an empty list. */

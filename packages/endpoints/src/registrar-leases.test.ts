@@ -2,11 +2,13 @@
 import { expect, test } from "vitest";
 import {
   GATHER_TICKS,
+  isAmongLapses,
   LEASE_TICKS,
   RegistrarLeases,
   type RegistrarState,
   UnwrittenLapses,
 } from "./registrar-leases.js";
+import { couldCoverPods } from "./scheduler-leases.js";
 
 const WELL = { failing: {}, problems: [] };
 const running: RegistrarState = { source: "file", isLapsed: false, boot: "b1", report: JSON.stringify(WELL) };
@@ -66,4 +68,46 @@ test("an unwritten lapse counts for its own sources after a moment, unless more 
   expect(countedIn(GATHER_TICKS + 1, { a: 0b101 })).toEqual(once);
   expect(countedIn(100, { a: 0b101, b: 1 })).toEqual([]);
   expect(countedIn(LEASE_TICKS, { a: 0b101 })).toEqual(once);
+});
+
+const [a, b] = [
+  { ...running, source: "a" },
+  { ...running, source: "b" },
+];
+
+test("on a full disk, the lapse of schedulers is told only when none of them is left", () => {
+  const leases = new RegistrarLeases("b1");
+  for (let n = 0; n <= LEASE_TICKS; n++) leases.tick(true);
+  expect(leases.unwritten([a, b]).leases).toBe(0b1000);
+  leases.renew("b", WELL);
+  expect(leases.unwritten([a, b]).leases).toBe(0);
+  // It is still told while it is being written.
+  expect(tick(leases, LEASE_TICKS + 1).due([a, b])).toHaveLength(2);
+  expect(leases.unwritten([a, b]).leases).toBe(0b1000);
+});
+
+test("a scheduler's lapse that the disk takes is not told", () => {
+  expect(tick(new RegistrarLeases("b1"), LEASE_TICKS + 1).unwritten([a]).leases).toBe(0);
+});
+
+test("the bit of the schedulers concerns no registrar, and the reverse", () => {
+  const lapsedBy = (bits: number): string[] => {
+    const lapses = new UnwrittenLapses();
+    const ticks = Array.from({ length: GATHER_TICKS + 1 }, () =>
+      lapses.tick(new Map([["n", bits]]), new Set(["n", "m"])),
+    );
+    return ["docker", "file", "consul", "a"].filter((source) => isAmongLapses(source, ticks.at(-1)?.get("n") ?? []));
+  };
+  expect([lapsedBy(0b1000), lapsedBy(0b0111)]).toEqual([["a"], ["docker", "file", "consul"]]);
+});
+
+test("a scheduler's lease that the region has dropped returns as expired, unless it was released", () => {
+  const leases = new RegistrarLeases("b2", [a]);
+  expect(leases.due([])).toMatchObject([{ source: "a", isLapsed: true }]);
+  leases.forget("a");
+  expect(leases.due([])).toEqual([]);
+});
+
+test("only the leases of a worker named like the ids of pods could cover pods", () => {
+  expect(["k8s", "k8s/prod", "k8s-1", "iad-1"].filter(couldCoverPods)).toEqual(["k8s", "k8s/prod"]);
 });

@@ -1,7 +1,10 @@
 /**
  * The leases of one worker's registrars. A registrar renews its lease at its own agent, in memory. The region hears only of changes, so a
  * healthy registrar costs no write. A lapse that the disk does not take is told to the other agents, who keep it in memory.
+ *
+ * A user's scheduler holds its lease in the same way, under a name of its own.
  */
+import { isSchedulerLease, WORKER_SOURCES } from "./scheduler-leases.js";
 
 export interface RegistrarReport {
   /** By the row's id, why a machine is stopped. */
@@ -28,8 +31,15 @@ export interface RegistrarState {
 /** Leases count the agent's ticks, and not time: an agent that stood still has not read the renewals that wait for it. */
 export const LEASE_TICKS = 10;
 
-/** The sources of a worker's own registrars. Their order gives the bits that agents tell each other, so it must stay. */
-export const WORKER_SOURCES: readonly string[] = ["docker", "file", "consul"];
+/** Stands for the leases of all of a worker's schedulers, which share one bit. No lease has this name. */
+const SCHEDULERS = "*";
+/** What the bits that agents tell each other stand for. Agents of 0.4.0 ignore the last one. */
+const TOLD = [...WORKER_SOURCES, SCHEDULERS];
+
+/** Whether a source is among the lapses that `UnwrittenLapses` has returned for its worker. */
+export function isAmongLapses(source: string, unwritten: readonly string[]): boolean {
+  return unwritten.includes(isSchedulerLease(source) ? SCHEDULERS : source);
+}
 
 /** Lapses with one cause are heard within this time, so the first of them hides nothing. */
 export const GATHER_TICKS = 3;
@@ -37,11 +47,20 @@ export const GATHER_TICKS = 3;
 export class RegistrarLeases {
   readonly #boot: string;
   readonly #leases = new Map<string, { readonly report: string; readonly tick: number }>();
+  /** The region may have dropped these leases with the worker's rows. The agent writes such rows again, so their leases must return too. */
+  readonly #inherited: Set<string>;
   #tick = 0;
   #refusedTick = -Infinity;
 
-  constructor(boot: string) {
+  /** `stored` are the leases that the agent finds on its disk at its start. */
+  constructor(boot: string, stored: readonly RegistrarState[] = []) {
     this.#boot = boot;
+    this.#inherited = new Set(stored.map(({ source }) => source).filter(isSchedulerLease));
+  }
+
+  /** The names of the schedulers' leases, whether or not they have lapsed or been written. */
+  schedulers(stored: readonly RegistrarState[]): string[] {
+    return this.#sources(stored).filter(isSchedulerLease);
   }
 
   /** Call it every second. */
@@ -61,6 +80,7 @@ export class RegistrarLeases {
 
   forget(source: string): void {
     this.#leases.delete(source);
+    this.#inherited.delete(source);
   }
 
   /** The states to write, so that the region knows the truth. */
@@ -71,16 +91,31 @@ export class RegistrarLeases {
   /** The lapses that the region lacks, as bits. They are partial while a registrar has time to find its restarted agent. */
   unwritten(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
     const lapsed = this.#news(stored).flatMap(({ source, isLapsed }) => (isLapsed ? source : []));
+    if (this.#tellsOfSchedulers(stored, lapsed)) lapsed.push(SCHEDULERS);
     const isAwaited = ({ source, isLapsed }: RegistrarState): boolean => !isLapsed && !this.#leases.has(source);
     return {
-      leases: WORKER_SOURCES.reduce((bits, source, at) => (lapsed.includes(source) ? bits | (1 << at) : bits), 0),
+      leases: TOLD.reduce((bits, source, at) => (lapsed.includes(source) ? bits | (1 << at) : bits), 0),
       isPartial: this.#tick <= LEASE_TICKS && stored.some(isAwaited),
     };
   }
 
+  /**
+   * Only when no scheduler is left, so that a dead one never takes traffic from a running one. And only around a failure of the disk,
+   * since a scheduler that dies on most hosts at once would otherwise keep the lapses of registrars from counting.
+   */
+  #tellsOfSchedulers(stored: readonly RegistrarState[], lapsed: readonly string[]): boolean {
+    if (this.#tick - this.#refusedTick > 2 * LEASE_TICKS) return false;
+    const running = stored.filter(({ source, isLapsed }) => !isLapsed && isSchedulerLease(source));
+    return running.length > 0 && running.every(({ source }) => lapsed.includes(source));
+  }
+
+  #sources(stored: readonly RegistrarState[]): string[] {
+    return [...new Set([...stored.map(({ source }) => source), ...this.#leases.keys(), ...this.#inherited])];
+  }
+
   #news(stored: readonly RegistrarState[]): RegistrarState[] {
     const known = new Map(stored.map((state) => [state.source, state]));
-    return [...new Set([...known.keys(), ...this.#leases.keys()])].flatMap((source) => {
+    return this.#sources(stored).flatMap((source) => {
       const [was, is] = [known.get(source), this.#stateOf(source, known.get(source))];
       return was?.isLapsed === is.isLapsed && was.boot === is.boot && was.report === is.report ? [] : [is];
     });
@@ -116,6 +151,6 @@ export class UnwrittenLapses {
       isCommon ? tick + LEASE_TICKS : (this.#countsFrom.get(node) ?? tick + GATHER_TICKS);
     this.#countsFrom = new Map(nodes.map((node) => [node, countsFrom(node)]));
     const counted = [...reports].filter(([node]) => countsFrom(node) <= tick);
-    return new Map(counted.map(([node, bits]) => [node, WORKER_SOURCES.filter((_, at) => (bits & (1 << at)) !== 0)]));
+    return new Map(counted.map(([node, bits]) => [node, TOLD.filter((_, at) => (bits & (1 << at)) !== 0)]));
   }
 }

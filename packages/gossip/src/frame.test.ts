@@ -188,6 +188,18 @@ describe("frames", () => {
       "8a052e0000",
     ],
     [
+      {
+        kind: "mark",
+        stamp: 5,
+        isStale: false,
+        isStuck: false,
+        lapses: { leases: 0b1000, isPartial: false },
+        marks: [],
+        heads: new Map(),
+      },
+      "8a05400000",
+    ],
+    [
       { kind: "lapses", stamp: 5, lapses: [{ node: origin.slice(0, 32), leases: 2, ageMs: 9 }] },
       `8b0501${origin.slice(0, 32)}0209`,
     ],

@@ -145,7 +145,7 @@ export type Frame =
 
 /** The sender's leases that have lapsed, while its copy still calls them running. */
 export interface LapseReport {
-  /** One bit for each of three leases. */
+  /** One bit for each of the three registrars, and a fourth for all schedulers together. */
   readonly leases: number;
   /** The sender has just started, so a lapse that it has told before may still hold. */
   readonly isPartial: boolean;

@@ -18,7 +18,7 @@ export const LAPSES_MAX = 48;
 const STALE = 1;
 const STUCK = 2;
 const PARTIAL = 4;
-const LEASES = { shift: 3, mask: 0b111 } as const;
+const LEASES = { shift: 3, mask: 0b1111 } as const;
 
 export function writeMarkFrame(writer: ByteWriter, frame: MarkFrame): ByteWriter {
   writer.varint(frame.stamp);

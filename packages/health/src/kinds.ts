@@ -88,6 +88,7 @@ const OTHERS = {
   "hurt-apps":           ["warning", "has no passing machine", "Run `patina apps explain APP`", "guide/operate/troubleshooting.md#an-app-has-no-endpoints"],
   "uncounted-apps":      ["note",    "has not counted all its apps", "Ask again in a minute", "guide/operate/monitoring.md#the-health-of-apps"],
   "damaged-history":     ["warning", "has lost its history", "Ask another agent about earlier changes, and check this host's disk", "guide/use/history.md#crashes-and-damage"],
+  "expired-lease":       ["problem", "has a scheduler whose lease has expired", "Start your scheduler, or delete its rows", "guide/use/leases.md#when-a-lease-has-expired"],
   "waiting-agents":      ["problem", "has agents that wait for the store", DOCTOR, "runbooks/damaged-checkpoint.md"],
   "conflicting-schema":  ["problem", "has schema files that conflict with its data", "Print the schema in use with `patina schema show CLUSTER --sql`", "guide/use/schema.md#schema-files"],
   "lost-routers":        ["problem", "does not answer", "Start the routers", "runbooks/lost-global-tier.md"],

@@ -5,6 +5,7 @@ import {
   type Exclusion,
   type DownWorkers,
   HOST_STATES,
+  isAmongLapses,
   type MachineRow,
   NO_WORKER,
   orderedExclusion,
@@ -125,7 +126,7 @@ export class Vouching {
     const unwritten = this.#unwritten.get(worker) ?? [];
     return this.#store.registrars
       .of(worker)
-      .map((it) => (unwritten.includes(it.source) ? { ...it, isLapsed: true } : it));
+      .map((it) => (isAmongLapses(it.source, unwritten) ? { ...it, isLapsed: true } : it));
   }
 
   get isRegionDrained(): boolean {

@@ -1,6 +1,7 @@
 /** What can be wrong with workers and registrars, for `patina status`, the page and the alerts. */
 import {
   absenceOf,
+  isSchedulerLease,
   isSilent,
   NO_WORKER,
   OUTLAST_MINUTES,
@@ -45,6 +46,7 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
     "silent-registrar",
     () => silentRegistrars(daemon, vouching) ?? silentClusters(daemon, workers, lifeCycle),
   );
+  daemon.watchFinding("expired-lease", () => expiredLeases(daemon, vouching));
   daemon.watchFinding("registrar-problems", () => {
     const held = [...store.registrars.of(self), ...store.registrars.of(NO_WORKER).filter(({ boot }) => boot === self)];
     const problems = held.flatMap((it) => (isSilent(it) ? [] : reportIn(it.report).problems));
@@ -167,13 +169,40 @@ function watchUnconfirmed(daemon: HostAgent, vouching: Vouching): void {
   daemon.watchFinding("unconfirmed-worker", text, UNCONFIRMED_AFTER_SECONDS);
 }
 
-function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | undefined {
+/** The names of this worker's lapsed leases of one kind that still cover rows. */
+function lapsedWithRows(
+  store: HostAgent["store"],
+  vouching: Vouching,
+  isOfKind: (source: string) => boolean,
+): string[] {
   const { worker } = store.owners.self;
-  const silent = vouching
+  return vouching
     .registrarsOf(worker)
-    .filter(({ source, isLapsed }) => isLapsed && withMachines(store, [worker], rowPrefix(worker, source)).length > 0);
+    .flatMap(({ source, isLapsed }) => (isLapsed && isOfKind(source) ? source : []))
+    .filter((source) => withMachines(store, [worker], rowPrefix(worker, source)).length > 0);
+}
+
+function expiredLeases({ store }: HostAgent, vouching: Vouching): string | undefined {
+  const { worker } = store.owners.self;
+  const names = lapsedWithRows(store, vouching, isSchedulerLease);
+  const [first] = names;
+  if (first === undefined) return undefined;
+  const subject = names.length === 1 ? `the lease ${first} has` : `the leases ${named(names, ", ")} have`;
+  const prefixes = named(
+    names.map((name) => rowPrefix(worker, name)),
+    " or ",
+  );
+  const release = `patina workers release --region ${store.cluster.name} ${first.startsWith("-") ? "-- " : ""}${shellWord(worker)} ${first}`;
+  const remedy = store.refusesWrites
+    ? "Make sure that your scheduler runs, and that the disk takes writes again"
+    : `Start your scheduler. If it is gone for good, delete those rows, and then run: ${release}`;
+  return `${subject} expired, so the machines whose ids begin with ${prefixes} do not pass. ${remedy}`;
+}
+
+function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | undefined {
+  const silent = lapsedWithRows(store, vouching, (source) => !isSchedulerLease(source));
   if (silent.length === 0) return undefined;
-  const sources = silent.map(({ source }) => source).join(" and ");
+  const sources = silent.join(" and ");
   const remedy = store.refusesWrites
     ? "A registrar cannot write its changes until the disk takes writes"
     : "Start `patina register` and read its log, or delete its rows with `patina register --leave`";

@@ -1,10 +1,10 @@
-/** The routes of a worker's life cycle, of a region's drain, and of registrars' leases. */
+/** The routes of a worker's life cycle, and of a region's drain. */
 import { setTimeout as delay } from "node:timers/promises";
 import { bodyOf, leaseOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, DRAIN_WAIT_MS_MAX, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { clusterOfSource, WHOLE_REGION, WORKER_SOURCES } from "@patina/endpoints";
+import { WHOLE_REGION } from "@patina/endpoints";
 import { monotonicMs } from "@patina/system";
 import type { Context, Hono } from "hono";
 import { z } from "zod";
@@ -13,6 +13,7 @@ import type { Detail } from "../machines/detail.js";
 import { appsOn } from "../machines/machines.js";
 import type { Routers } from "../routers/routers.js";
 import { type DrainProgress, untilDrained } from "./drain-wait.js";
+import { addLeaseRoutes } from "./lease-routes.js";
 import type { Removed } from "./life-cycle.js";
 import type { WorkerParts } from "./worker-parts.js";
 import { machineCounts } from "./worker-rows.js";
@@ -30,12 +31,6 @@ export interface WorkerRouteParts {
 type WorkerState = GivenAnswer<typeof API.getWorker>;
 
 const waitMs = z.coerce.number().min(0).max(DRAIN_WAIT_MS_MAX).optional();
-const source = z
-  .string()
-  .refine(
-    (it) => WORKER_SOURCES.includes(it) || clusterOfSource(it) !== undefined,
-    "must be docker, file, consul or k8s:CLUSTER[:NAMESPACE]",
-  );
 
 export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { lifeCycle, registrars, ownName, vouching } = parts.workers;
@@ -84,14 +79,7 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     return workerState(parts, self);
   });
   addRegionRoutes(app, parts);
-  serve(app, API.renewRegistrar, async (c) => {
-    await registrars.renew(valid(source, c.req.param("source"), "source"), await bodyOf(c, API.renewRegistrar));
-    return { worker: self };
-  });
-  serve(app, API.forgetRegistrar, async (c) => {
-    await registrars.forget(valid(source, c.req.param("source"), "source"));
-    return { worker: self };
-  });
+  addLeaseRoutes(app, registrars, self);
 }
 
 async function adopt({ daemon, workers }: WorkerRouteParts, worker: string): Promise<void> {

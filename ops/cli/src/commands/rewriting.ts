@@ -24,7 +24,7 @@ const MEANINGS: Readonly<Record<Outcome, string>> = {
   earlier: "left alone: last written before the time of --to",
   newer: "left alone: changed meanwhile",
   moved: "left alone: moved from or to another region",
-  registered: "left alone: a running registrar keeps them; change its source instead",
+  registered: "left alone: a running registrar or scheduler holds their lease; change them through it",
   "handed-over": "left alone: another worker owns them now; see --handoffs",
   "owner-absent": "not written: their owner does not answer; see --absent-owners",
   refused: "not written: refused",

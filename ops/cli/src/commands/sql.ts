@@ -149,7 +149,7 @@ interface ExecFlags extends CommonOptions {
 }
 
 /** Rows with an owner can be written only at that worker's agent. */
-async function writerOf({ region, worker, ...options }: ExecFlags): Promise<PatinaClient> {
+export async function writerOf({ region, worker, ...options }: ExecFlags): Promise<PatinaClient> {
   const agents = agentsOf(await fleetOf(options), region);
   if (worker === undefined) {
     const isNamed = ({ api }: FleetAgent): number => Number(api === options.addr?.replace(/\/$/, ""));

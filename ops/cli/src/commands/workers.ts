@@ -17,6 +17,7 @@ import { askRegions, findWorker } from "./find-worker.js";
 import { hostsText } from "./namesakes.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
+import { addRelease } from "./workers-release.js";
 import { addRemove } from "./workers-remove.js";
 
 interface Flags extends CommonOptions {
@@ -58,6 +59,7 @@ export function addWorkers(program: Command): void {
       new Option("--adopt", "only let it take over the machines of the former host with its name").conflicts("self"),
     )
     .action(resume);
+  addRelease(add("release", "remove the lease of your own scheduler, without deleting rows"));
   addRemove(add("remove", "end a worker or a router: evict it, delete its rows, and with --revoke shut it out"));
   recorded(withCommon(withRegion(workers.command("auto-remove"))))
     .description("let a region remove workers that stay away")
@@ -98,7 +100,7 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
     }),
   );
   print(options.output, regions, () =>
-    renderTable(["region", "worker", "agent", "traffic", "machines", "registrars"], rows),
+    renderTable(["region", "worker", "agent", "traffic", "machines", "leases"], rows),
   );
   for (const { region, auto_remove_seconds: seconds } of regions)
     if (seconds !== null) note(pc.dim(`${region} removes workers that stay away for ${seconds} s`));

@@ -73,6 +73,7 @@ patina workers list --region iad
 patina workers drain iad-2 --wait
 patina workers drain iad-2 --dry-run
 patina workers resume iad-2
+patina workers release iad-2 my-scheduler
 patina workers remove iad-3 --region iad --revoke
 patina workers remove global-2 --global --revoke
 patina workers auto-remove 10m --region iad

@@ -130,7 +130,7 @@ test("an undo leaves the rows of a running registrar alone", async () => {
     "app IN ('ended', 'running')",
     "--yes",
   );
-  expect(undone.stdout).toMatch(/registered +2 +left alone: a running registrar keeps them[^]*0 rows written/);
+  expect(undone.stdout).toMatch(/registered +2 +left alone: a running registrar or scheduler[^]*0 rows written/);
   rmSync(join(dir, "it.json"));
   await expectRows("running", "");
 });

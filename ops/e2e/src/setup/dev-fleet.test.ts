@@ -99,9 +99,9 @@ describe("the guide's examples run as printed", () => {
       onTestFinished(async () => program.stop());
       await prints(program, ready);
     }
-    const isServed = async () => (await (await fetch(`http://127.0.0.1:${port}/`)).text()).startsWith("blog-");
+    const isServed = async () => (await (await fetch(`http://127.0.0.1:${port}/`)).text()).startsWith("iad-1/blog-");
     await until("the proxy has the machines", isServed);
-    expect(await terminal.next("curl")).toMatch(/^blog-/);
+    expect(await terminal.next("curl")).toMatch(/^iad-1\/blog-/);
     await terminal.next("pkill -STOP");
     await until(
       "blog is hurt",

@@ -47,7 +47,9 @@ const workerFields = () => ({
     .enum([...bar().options, "region-drained", "down"])
     .nullable()
     .describe("Why its machines get no traffic."),
-  registrars: z.record(z.string(), z.enum(["running", "silent"])),
+  registrars: z
+    .record(z.string(), z.enum(["running", "silent"]))
+    .describe("The leases of its registrars and schedulers."),
   transfer: z.literal(true).optional().describe("An operator has begun to take it to another region."),
 });
 
@@ -79,6 +81,8 @@ const registrarReport = lazy(() => {
     problems: z.array(words).max(PROBLEMS_MAX).default([]),
   });
 });
+
+const LEASE_QUERY = { worker: text("Refuses the request unless this is that worker's agent.") } as const;
 
 const leased = named("Leased", () => z.object({ worker: z.string() }));
 
@@ -242,7 +246,8 @@ export const workerRoutes = declare({
   renewRegistrar: {
     at: "PUT /v1/registrars/:source",
     summary:
-      "Renews the lease of this worker's registrar for docker, file or consul, or a cluster's for k8s:NAME[:NAMESPACE]. `patina register` sends it.",
+      "Takes or renews a lease for ten seconds. A scheduler chooses a name and sends `{}`, and its lease covers the ids `WORKER/NAME/…`. The names docker, file, consul and k8s:CLUSTER[:NAMESPACE] belong to `patina register`.",
+    query: LEASE_QUERY,
     right: "write",
     isRepeatable: true,
     body: registrarReport,
@@ -250,7 +255,11 @@ export const workerRoutes = declare({
   },
   forgetRegistrar: {
     at: "DELETE /v1/registrars/:source",
-    summary: "Forgets a registrar whose rows are deleted.",
+    summary: "Releases a lease, without deleting rows.",
+    query: {
+      ...LEASE_QUERY,
+      force: flag("Also releases a scheduler's expired lease that still covers rows, which then pass again."),
+    },
     right: "write",
     isRepeatable: true,
     answer: leased,

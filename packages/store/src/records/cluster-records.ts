@@ -175,7 +175,7 @@ export const OTHER_RECORDS = {
   move: { ...alone(RECORD_TABLES.moves, "id"), lifetime: "until the move has expired", restore: "as-checkpointed" },
   lease: {
     ...alone(RECORD_TABLES.registrars, "source"),
-    lifetime: "until its registrar leaves",
+    lifetime: "until its registrar leaves, or its scheduler releases it",
     restore: "as-checkpointed",
   },
 } as const satisfies Record<string, RecordKind>;

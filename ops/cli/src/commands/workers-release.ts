@@ -1,0 +1,40 @@
+/** `patina workers release`: removes the lease of a user's scheduler. */
+import { AppError, printable } from "@patina/base";
+import { API } from "@patina/contract";
+import { WORKER_SOURCES } from "@patina/endpoints";
+import type { Command } from "commander";
+import { print } from "../output.js";
+import { findWorker } from "./find-worker.js";
+import { type CommonOptions, fleetOf } from "./options.js";
+import { writerOf } from "./sql.js";
+
+interface Flags extends CommonOptions {
+  readonly region?: string;
+  readonly force?: boolean;
+}
+
+export function addRelease(command: Command): void {
+  command
+    .argument("<name>", "the worker")
+    .argument("<lease>", "the name of the lease")
+    .option("--force", "even if the lease has expired and still covers rows, which then pass again")
+    .action(release);
+}
+
+async function release(worker: string, lease: string, options: Flags): Promise<void> {
+  if (WORKER_SOURCES.includes(lease)) {
+    throw new AppError("bad-request", `the lease ${lease} belongs to a registrar`, {
+      hint: "Stop the registrar, and run `patina register --leave` on its host.",
+    });
+  }
+  const { region, registrars = {} } = await findWorker(await fleetOf(options), worker, options, true);
+  if (!Object.hasOwn(registrars, lease)) {
+    throw new AppError("bad-request", `the worker ${worker} has no lease ${lease}`, {
+      hint: `\`patina workers list --region ${region}\` shows the leases.`,
+    });
+  }
+  const query = { worker, ...(options.force === true && { force: true }) };
+  const agent = await writerOf({ ...options, region, worker });
+  await agent.call(API.forgetRegistrar, { path: { source: lease }, query });
+  print(options.output, { region, worker, lease }, () => `released the lease ${lease} of ${printable(worker)}\n`);
+}

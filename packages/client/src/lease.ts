@@ -1,0 +1,99 @@
+/** A scheduler's lease. While the program runs, it renews the lease at its worker's agent. When it dies, its rows stop passing. */
+import { anyOf } from "./agents.js";
+import { call, type Caller } from "./calls.js";
+import { type Patina, readerOf, type Schema } from "./patina.js";
+import { PatinaError } from "./patina-error.js";
+
+export interface Lease {
+  /** The worker whose agent keeps the lease. */
+  readonly worker: string;
+  /** `WORKER/NAME/`. The lease covers the machines of that worker whose ids begin with it. */
+  readonly prefix: string;
+  /** Stops renewing. The lease expires after ten seconds, unless the next run of the program holds it by then. */
+  close(): void;
+  /** Stops renewing, and removes the lease. Delete its rows first: those that remain pass by their state alone. */
+  release(): Promise<void>;
+}
+
+/** A lease lasts ten seconds, so it survives a renewal that times out. */
+const RENEW_EVERY_MS = 2000;
+const ANSWER_WITHIN_MS = 4000;
+/** `patina register` renews these by the same route, so an agent cannot refuse them. */
+const REGISTRARS = /^(docker|file|consul|k8s:.*)$/s;
+/** A URL cannot have these as a part of its path. */
+const NO_SEGMENT = /^\.{0,2}$/;
+
+/**
+ * Takes the lease `name`, and renews it until it is closed, the client's signal aborts, or the program exits. Throws if the agent does not
+ * grant it. A later renewal that fails is reported to the client's `onRetry`, and tried again.
+ */
+export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, name: string): Promise<Lease> {
+  const reader = checked(patina, name);
+  const path = `/v1/registrars/${encodeURIComponent(name)}`;
+  const worker = await renew(reader, path);
+  const closed = new AbortController();
+  const ended = anyOf(reader.signal, closed.signal);
+  const renewer = { ...reader, timeoutMs: Math.min(reader.timeoutMs, ANSWER_WITHIN_MS) };
+  let renewal: Promise<void> | undefined;
+  let isFailing = false;
+  const keep = async (): Promise<void> => {
+    try {
+      await renew(renewer, `${path}?worker=${encodeURIComponent(worker)}`);
+      isFailing = false;
+    } catch (thrown) {
+      if (ended.aborted) return;
+      if (reader.onRetry !== undefined) reader.onRetry(thrown as PatinaError);
+      else if (!isFailing) warn(`cannot renew the lease ${name}, and keeps trying: ${(thrown as Error).message}`);
+      isFailing = true;
+    }
+  };
+  const timer = setInterval(() => {
+    if (ended.aborted) clearInterval(timer);
+    else renewal ??= keep().finally(() => (renewal = undefined));
+  }, RENEW_EVERY_MS);
+  // A program that has nothing else to do must exit, and lose its lease. In a browser, a timer is a number.
+  (timer as { unref?: () => void }).unref?.();
+  return {
+    worker,
+    prefix: `${worker}/${name}/`,
+    close: () => closed.abort(),
+    release: async () => {
+      closed.abort();
+      await renewal; // If it arrived later, it would take the lease again.
+      const request = { path: `${path}?worker=${encodeURIComponent(worker)}`, method: "DELETE", read: () => undefined };
+      await call({ ...reader, signal: undefined }, request);
+    },
+  };
+}
+
+function checked(patina: object, name: string): NonNullable<ReturnType<typeof readerOf>> {
+  const refusal = (message: string, hint: string): PatinaError =>
+    new PatinaError("bad-request", message, { status: 400, hint });
+  const reader = readerOf(patina);
+  if (reader === undefined) {
+    const hint = "Pass what connect or withOptions has returned. In a test, give connect a fetch of your own.";
+    throw refusal("a stand-in for the client cannot hold a lease", hint);
+  }
+  if (reader.agents.urls.length > 1)
+    throw refusal("a lease belongs to one worker, but this client has several agents", "Connect to that worker alone.");
+  if (REGISTRARS.test(name))
+    throw refusal(`the lease ${name} belongs to a registrar`, "Choose another name, such as my-scheduler.");
+  if (NO_SEGMENT.test(name))
+    throw refusal(`"${name}" is not a valid name for a lease`, "Use lowercase letters, digits and hyphens.");
+  return reader;
+}
+
+/** Returns the agent's worker. */
+async function renew(caller: Caller, path: string): Promise<string> {
+  return call(caller, {
+    path,
+    method: "PUT",
+    body: {},
+    read: ({ text }) => (JSON.parse(text) as { worker: string }).worker,
+  });
+}
+
+function warn(text: string): void {
+  const { process } = globalThis as { process?: { emitWarning?: (text: string, type: string) => void } };
+  process?.emitWarning?.(text, "PatinaWarning");
+}

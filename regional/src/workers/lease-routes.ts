@@ -1,0 +1,60 @@
+/** The routes by which registrars and users' schedulers renew and release their leases. */
+import { bodyOf, serve } from "@patina/api";
+import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
+import {
+  clusterOfSource,
+  couldCoverPods,
+  isSchedulerLease,
+  LEASE_NAME_CHARS_MAX,
+  type RegistrarReport,
+  WORKER_SOURCES,
+} from "@patina/endpoints";
+import type { Context, Hono } from "hono";
+import type { OwnRegistrars } from "./own-registrars.js";
+
+/** `self` is this agent's worker. */
+export function addLeaseRoutes(app: Hono, registrars: OwnRegistrars, self: string): void {
+  serve(app, API.renewRegistrar, async (c) => {
+    const [source, report] = [sourceOf(c, self), await bodyOf(c, API.renewRegistrar)];
+    if (isSchedulerLease(source)) assertMayHold(self, report);
+    await registrars.renew(source, report);
+    return { worker: self };
+  });
+  serve(app, API.forgetRegistrar, async (c) => {
+    await registrars.forget(sourceOf(c, self), c.req.query("force") === "true");
+    return { worker: self };
+  });
+}
+
+function sourceOf(c: Context, self: string): string {
+  const [source, worker] = [c.req.param("source") ?? "", c.req.query("worker") ?? self];
+  if (worker !== self) {
+    throw new AppError("not-owner", `the lease belongs to the worker ${worker}, but this is the agent of ${self}`, {
+      hint: "Use the address of that worker's own agent, and not one that several agents share.",
+    });
+  }
+  if (isSchedulerLease(source) || WORKER_SOURCES.includes(source) || clusterOfSource(source) !== undefined)
+    return source;
+  if (/^k8s(:|$)/.test(source)) {
+    throw new AppError("bad-request", `the name ${source} is reserved for the registrars of Kubernetes`, {
+      hint: "A registrar uses k8s:CLUSTER[:NAMESPACE]. For a scheduler, choose another name, such as my-scheduler.",
+    });
+  }
+  throw new AppError("bad-request", `${JSON.stringify(source)} is not a valid name for a lease`, {
+    hint: `Use up to ${LEASE_NAME_CHARS_MAX} lowercase letters, digits and hyphens, such as my-scheduler.`,
+  });
+}
+
+function assertMayHold(worker: string, { failing, problems }: RegistrarReport): void {
+  if (couldCoverPods(worker)) {
+    throw new AppError("bad-request", `a lease of the worker ${worker} could cover the rows of Kubernetes pods`, {
+      hint: "Set `worker` to another name in this agent's configuration.",
+    });
+  }
+  if (Object.keys(failing).length + problems.length > 0) {
+    throw new AppError("bad-request", "only a registrar can report failing checks or problems with its lease", {
+      hint: "Send {} as the body. To mark a machine as failing, stop its row and give it the tag patina.failing.",
+    });
+  }
+}

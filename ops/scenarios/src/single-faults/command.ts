@@ -1,7 +1,7 @@
 /** `npm run scenarios -- single-faults`: measures what each single fault costs real requests. Exits with 1 if the verdict fails. */
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { accessSync, constants, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
@@ -63,6 +63,8 @@ function parseOrder(args: readonly string[]) {
   if (unknown !== undefined) throw new Error(`there is no case ${unknown}`);
   const cases = partOf(part, count).filter(({ name }) => only?.includes(name) ?? true);
   if (cases.length === 0) throw new Error(`part ${values.part} has no case to play`);
+  // A file that cannot be written should not end the run after its first case.
+  if (values.out !== undefined) accessSync(dirname(resolve(values.out)), constants.W_OK);
   return { ...values, release, cases };
 }
 
@@ -97,12 +99,13 @@ async function play(order: Order): Promise<number> {
   if (keep) process.env["PATINA_KEEP"] = "1";
   const dir = mkdtempSync(join(tmpdir(), "patina-results-"));
   try {
-    const out = resolve(order.out ?? join(dir, "results.json"));
+    const out = join(dir, "results.json");
+    const files = [out, ...(order.out === undefined ? [] : [resolve(order.out)])];
     const empty: Run = { release, chosen, results: [], cores: availableParallelism(), oldHosts: [] };
     writeFileSync(out, JSON.stringify(empty));
     // A build needs the registry, which the sandbox does not reach.
     const needsLast = release !== "current" || chosen.includes("upgrade");
-    const table: TableOrder = { release, chosen, out, ...(needsLast && { lastRelease: buildRelease(LAST_RELEASE) }) };
+    const table: TableOrder = { release, chosen, files, ...(needsLast && { lastRelease: buildRelease(LAST_RELEASE) }) };
     const status = await runInSandbox(SANDBOXED, [JSON.stringify(table)], keep);
     const json = readFileSync(out, "utf8");
     const run = JSON.parse(json) as Run;

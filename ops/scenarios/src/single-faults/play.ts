@@ -24,8 +24,8 @@ const UNKNOWN_MAX_MS = 30_000;
 
 export interface TableOrder extends StageOrder {
   readonly chosen: readonly string[];
-  /** The file for the raw results. */
-  readonly out: string;
+  /** The files that get the raw results after each case. */
+  readonly files: readonly string[];
 }
 
 type Say = Stage["say"];

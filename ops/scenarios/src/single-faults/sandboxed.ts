@@ -1,5 +1,5 @@
 /** Plays the table in the sandbox that the real network needs. Its progress goes to standard error, and its results to a file. */
-import { renameSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { monotonicMs } from "@patina/system";
 import { playInSandbox } from "@patina/testkit";
 import type { Run } from "./judge.js";
@@ -12,8 +12,7 @@ function say(line: string): void {
 }
 
 function save(run: Run): void {
-  writeFileSync(`${order.out}.new`, `${JSON.stringify(run, undefined, 2)}\n`);
-  renameSync(`${order.out}.new`, order.out);
+  for (const file of order.files) writeFileSync(file, `${JSON.stringify(run, undefined, 2)}\n`);
 }
 
 const title = `single faults: ${order.chosen.join(", ")}`;

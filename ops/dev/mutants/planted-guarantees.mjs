@@ -10,8 +10,8 @@ export const PLANTED_GUARANTEES = [
   {
     name: "traffic: a silent region never counts as lost",
     file: "packages/view/src/link/contact.ts",
-    from: "if (nowMs - this.#unheardSinceMs >= this.#config.lostAfterMs)",
-    to: "if (nowMs - this.#unheardSinceMs >= 1000 * this.#config.lostAfterMs)",
+    from: "if (nowMs - this.#unheardSinceMs < this.#config.lostAfterMs)",
+    to: "if (nowMs - this.#unheardSinceMs < 1000 * this.#config.lostAfterMs)",
     test: "ops/e2e/src/placement/lost-region.test.ts",
   },
   {

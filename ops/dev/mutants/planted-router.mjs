@@ -43,8 +43,8 @@ export const PLANTED_ROUTER = [
   {
     name: "an isolated agent declares the machines of its whole region unreachable",
     file: "packages/endpoints/src/worker-health.ts",
-    from: "if (isUnsure && isMinority) it.presence",
-    to: "if (isUnsure && voters.length === 0) it.presence",
+    from: "if (isUnsure && isMinority &&",
+    to: "if (isUnsure && isMinority && nowMs < 0 &&",
     test: "packages/endpoints/src/worker-health.test.ts",
   },
   {

@@ -5,7 +5,7 @@
 import type { AgentSeen } from "./host-states.js";
 import type { Unconfirmed } from "./out.js";
 
-export const CONFIRMATION = {
+const CONFIRMATION = {
   /** A worker is `late` once this copy may lack changes that the worker made this long ago. */
   behindMs: 8000,
   /** This agent must also have seen the delay for this long, because its estimate of a new process's lag may be far too high. */

@@ -52,7 +52,7 @@ describe("one of three workers", { ...needsRealNetwork(), timeout: 300_000 }, ()
     for (const host of [sick, reader]) await untilSays(async () => listAt(host, "web/endpoints"), "1,2,3,4");
   }, 300_000);
   afterEach(async () => {
-    fleet.heal();
+    await fleet.heal();
     await untilSays(async () => srvAt(reader, "web.patina.internal"), "1,2,3");
     await until("status passes", async () => (await fleet.patina("status")).status === 0, WITHIN_MS);
   }, 300_000);

@@ -5,13 +5,13 @@
 import { AppError } from "@patina/base";
 import {
   Agents,
-  anyOf,
   type Answer as Answered,
   type Ask,
   call,
   errorIn,
   isRefusal,
   linesOf,
+  LinkedController,
   resultIn,
   type PatinaError,
 } from "@patina/client/transport";
@@ -169,13 +169,13 @@ export class PatinaClient {
   async *events(path: string, options: RequestOptions = {}): AsyncGenerator<Record<string, unknown>, void, void> {
     const { url } = this;
     const { timeoutMs = this.#timeoutMs, signal } = options;
-    const left = new AbortController();
-    const over = anyOf(signal, left.signal, timeoutMs === 0 ? undefined : deadlineSignal(timeoutMs));
+    const left = new LinkedController(signal, timeoutMs === 0 ? undefined : deadlineSignal(timeoutMs));
     let response: Response;
     try {
-      response = await this.#agents.fetch(url, this.#askOf(path, options), over);
+      response = await this.#agents.fetch(url, this.#askOf(path, options), left.signal);
       if (!response.ok) throw errorIn(response, await response.text());
     } catch (thrown) {
+      left.release();
       throw appErrorOf(thrown, url, path);
     }
     try {

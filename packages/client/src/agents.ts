@@ -54,7 +54,3 @@ export class Agents {
     });
   }
 }
-
-export function anyOf(...signals: readonly (AbortSignal | undefined)[]): AbortSignal {
-  return AbortSignal.any(signals.filter((signal) => signal !== undefined));
-}

@@ -1,11 +1,12 @@
 /** Failover between servers that are down, silent, or break off. */
-import { once } from "node:events";
+import { getEventListeners, once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { rootCertificates } from "node:tls";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { followApp } from "./followed-app.js";
 import { connect, withOptions } from "./patina.js";
 
 setFlagsFromString("--expose-gc");
@@ -231,4 +232,83 @@ test("a watch passes over agents of 0.3.0 and older, whose lists ignore the tags
   expect(reported).toEqual(
     [older, oldest].map(({ url }): unknown => expect.stringContaining(`${url} runs Patina 0.3.0 or older`)),
   );
+});
+
+const refusing =
+  (status: number, text: string, type = "application/json"): RequestListener =>
+  (_, response) =>
+    void response.writeHead(status, { "content-type": type }).end(text);
+/** With whether the answer proves that a write has not run. */
+const DENIALS: [string, RequestListener, boolean][] = [
+  ["refuses the token", refusing(401, '{"code":"credential-refused"}'), true],
+  ["misses a right", refusing(403, '{"code":"right-missing"}'), true],
+  ["lacks the route", refusing(404, '{"code":"bad-request"}'), true],
+  ["is a proxy without a route", refusing(404, "<h1>Not Found</h1>", "text/html"), false],
+  ["is a proxy with a login page", refusing(200, "<h1>Sign in</h1>", "text/html"), false],
+];
+
+test.each(DENIALS)("an address that %s pins no call and no stream", async (_, denial, isProof) => {
+  const a = await serve(denial);
+  const b = await serve((request, response) => {
+    if (request.url?.includes("/watch")) response.write('{"snapshot":{"regions":[],"endpoints":[],"complete":true}}\n');
+    else if (request.method === "GET") response.end('{"result":"found"}');
+    else healthy(request, response);
+  });
+  const client = (...urls: string[]): ReturnType<typeof connect> => connect(urls, { onRetry: () => undefined });
+  expect(await client(a.url, b.url).resolve("web")).toEqual({ result: "found" });
+  expect(await client(a.url, b.url).table("c").get({ id: 1 })).toMatchObject({ row: { result: "found" } });
+  for (const stream of [client(a.url, b.url).live`SELECT 1`, client(a.url, b.url).watch("web")]) {
+    expect((await stream.next()).done).toBe(false);
+    await stream.return();
+  }
+  [a.requests, b.requests] = [0, 0];
+  const reader = client(a.url, b.url);
+  for (let n = 0; n < 2; n++) expect(await reader.query`SELECT n FROM c`).toEqual([{ n: 7 }]);
+  expect([a.requests, b.requests]).toEqual([1, 2]);
+
+  const writer = client(a.url, b.url);
+  const [first] = await Promise.allSettled([writer.execute`DELETE FROM c`]);
+  await writer.execute`DELETE FROM c`;
+  expect([first.status, a.requests, b.requests]).toEqual(isProof ? ["fulfilled", 2, 4] : ["rejected", 2, 3]);
+});
+
+test.each(DENIALS)("beside an address that %s, a wrong token is thrown once both have refused", async (_, denial) => {
+  const [a, b] = [await serve(denial), await serve(refusing(401, '{"code":"credential-missing"}'))];
+  const patina = connect([a.url, b.url], { onRetry: () => undefined });
+  await expect(patina.query`SELECT 1`).rejects.toMatchObject({ code: "credential-missing" });
+  await expect(patina.watch("web").next()).rejects.toMatchObject({ code: "credential-missing" });
+  expect([a.requests, b.requests]).toEqual([2, 2]);
+});
+
+test("a statement that is not allowed goes to no other agent, also in a live query", async () => {
+  const [a, b] = [await serve(refusing(403, '{"code":"sql-not-allowed"}')), await serve(healthy)];
+  const patina = connect([a.url, b.url]);
+  await expect(patina.query`PRAGMA x`).rejects.toMatchObject({ code: "sql-not-allowed" });
+  await expect(patina.live`PRAGMA x`.next()).rejects.toMatchObject({ code: "sql-not-allowed" });
+  expect(b.requests).toBe(0);
+});
+
+test("a long-lived signal has one listener during calls, and keeps nothing of them afterwards", async () => {
+  const { signal } = new AbortController();
+  const derive = vi.spyOn(AbortSignal, "any");
+  onTestFinished(() => derive.mockRestore());
+  const listeners = new Set<number>();
+  const agent = await serve((request, response) => {
+    listeners.add(getEventListeners(signal, "abort").length);
+    if (request.url?.includes("/watch")) response.write('{"snapshot":{"regions":[],"endpoints":[],"complete":true}}\n');
+    else if (request.method === "GET") response.end('{"result":"found"}');
+    else healthy(request, response);
+  });
+  const patina = connect(agent.url, { signal });
+  const useAll = async (): Promise<void> => {
+    await Promise.all([patina.query`SELECT 1`, patina.execute`DELETE FROM c`, patina.endpoints("web", { signal })]);
+    for await (const rows of patina.live`SELECT 1`) if (rows.length > 0) break;
+    (await followApp(patina, "web", { signal })).close();
+    await expect(followApp(patina, "..")).rejects.toMatchObject({ code: "bad-request" });
+  };
+  await Promise.all(Array.from({ length: 20 }, useAll));
+  expect([...listeners]).toEqual([1]);
+  await expect.poll(() => getEventListeners(signal, "abort")).toEqual([]);
+  // Node 20 never forgets a signal that was derived in this way.
+  expect(derive).not.toHaveBeenCalled();
 });

@@ -1,8 +1,20 @@
 /** A request to the first agent that answers. Each call has its own list of agents and its own deadline. */
-import { type Agents, anyOf, type Ask } from "./agents.js";
-import { errorIn, type Failure, isRefusal, noAgent, unanswered, writeError } from "./failure.js";
+import type { Agents, Ask } from "./agents.js";
+import {
+  errorIn,
+  type Failure,
+  isDenial,
+  isRefusal,
+  isWebPage,
+  moreTelling,
+  noAgent,
+  unanswered,
+  webPageAt,
+  writeError,
+} from "./failure.js";
 import { PatinaError } from "./patina-error.js";
 import { TRIAL_WITHIN_MS } from "./preference.js";
+import { LinkedController } from "./signals.js";
 
 export interface Caller {
   readonly agents: Agents;
@@ -27,7 +39,7 @@ export interface Call<T> extends Ask {
   readonly accept?: readonly number[];
   /** True for an answer with such a status that is no error, even if it has the code of one. */
   readonly isAnswer?: (answer: Answer) => boolean;
-  /** Whether the next agent is asked after this error. By default, after every retryable one. */
+  /** Whether the next agent is asked after this error. By default, after every retryable one, and after a denial. */
   readonly goesOn?: (error: PatinaError) => boolean;
   /** If this throws a retryable error, the next agent is asked. */
   readonly read: (answer: Answer) => T;
@@ -41,6 +53,8 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   const { agents, deadlineMs, signal } = caller;
   const beganMs = performance.now();
   let failed: PatinaError | undefined;
+  /** They lose their place only if another agent accepts the request. A mistake that all agents refuse must not reorder them. */
+  const denying: string[] = [];
   for (const url of request.isNoWorse === undefined ? agents.urls : agents.preference.urls) {
     signal?.throwIfAborted();
     const leftMs = Math.floor(deadlineMs - (performance.now() - beganMs));
@@ -48,19 +62,29 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
       throw failed ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
     const outcome = await askOne(caller, url, request, leftMs);
     if ("value" in outcome) {
+      for (const denier of denying) agents.demote(denier);
       if (request.isNoWorse !== undefined) lookBack(caller, url, request, outcome.value);
       return outcome.value;
     }
     const { error, mayHaveRun } = outcome;
     const isAborted = signal?.aborted === true;
-    if (!isAborted && (error.retryable || error.status >= 500)) agents.demote(url);
-    if (request.isWrite === true && mayHaveRun) throw writeError(error);
+    const isDenied = request.goesOn === undefined && isDenial(error);
+    const isLast = request.isWrite === true && mayHaveRun;
+    if (!isAborted && (error.retryable || error.status >= 500 || (isDenied && isLast))) agents.demote(url);
+    else if (isDenied) denying.push(url);
+    if (isLast) throw writeError(error);
     signal?.throwIfAborted();
-    if (!(request.goesOn?.(error) ?? error.retryable)) throw error;
-    // An agent's own error says more than the silence of the next one.
-    if (error.status !== 0 || (failed?.status ?? 0) === 0) failed = error;
+    if (!(request.goesOn?.(error) ?? (error.retryable || isDenied))) throw error;
+    failed = moreTelling(failed, error);
   }
   throw failed ?? noAgent();
+}
+
+/** Asks one agent, and leaves the order of the agents as it is. */
+export async function callAt<T>(caller: Caller, url: string, request: Call<T>, withinMs: number): Promise<T> {
+  const outcome = await askOne(caller, url, request, withinMs);
+  if ("error" in outcome) throw outcome.error;
+  return outcome.value;
 }
 
 /** Puts the same question to the agents that should have answered it, and does not wait for them. */
@@ -82,21 +106,25 @@ async function askOne<T>(
   leftMs = Infinity,
 ): Promise<{ readonly value: T } | Failure> {
   const withinMs = Math.min(timeoutMs, leftMs, TIMER_MAX_MS);
-  // Not `AbortSignal.timeout`: inside `AbortSignal.any`, a garbage collection removes it.
-  const late = new AbortController();
+  const late = new LinkedController(signal);
   const timer = setTimeout(() => late.abort(new Error(`timeout after ${withinMs} ms`)), withinMs);
   try {
-    const response = await agents.fetch(url, request, anyOf(signal, late.signal));
+    const response = await agents.fetch(url, request, late.signal);
     const answer = { status: response.status, headers: response.headers, text: await response.text() };
     if (answer.status >= 300 && request.isAnswer?.(answer) !== true) {
       const error = errorIn(answer, answer.text);
       if (isRefusal(error)) return { error, mayHaveRun: false };
-      if (request.accept?.includes(answer.status) !== true) return { error, mayHaveRun: true };
+      // Only an agent's own denial proves that nothing has run.
+      const mayHaveRun = request.goesOn !== undefined || !isDenial(error) || error.code === "http";
+      if (request.accept?.includes(answer.status) !== true) return { error, mayHaveRun };
     }
+    if (request.goesOn === undefined && answer.status < 300 && isWebPage(answer.headers))
+      return { error: webPageAt(url, answer.status), mayHaveRun: true };
     return { value: request.read(answer) };
   } catch (thrown) {
     return thrown instanceof PatinaError ? { error: thrown, mayHaveRun: false } : unanswered(url, thrown);
   } finally {
     clearTimeout(timer);
+    late.release();
   }
 }

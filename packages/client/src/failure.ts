@@ -3,6 +3,8 @@ import { errorOf, PatinaError } from "./patina-error.js";
 
 /** An agent gives these errors before it runs anything. It calls itself unreachable once its host is revoked. */
 const REFUSALS = ["not-ready", "too-many", "agent-unreachable"];
+/** An agent gives these errors before it runs anything, and they concern only itself or its cluster. */
+const DENIALS = ["credential-missing", "credential-refused", "right-missing", "origin-refused"];
 /** Node's codes for a certificate that it does not accept. */
 const UNTRUSTED = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
 /** Node's code and messages for a URL that it cannot use. */
@@ -21,6 +23,29 @@ export class NotSent extends Error {}
 /** Of an error that an agent has answered with. */
 export function isRefusal({ code }: PatinaError): boolean {
   return REFUSALS.includes(code);
+}
+
+/** True if this address turns the request away, although another one may accept it. The code `http` is of a server that is no agent. */
+export function isDenial({ code, status, retryable }: PatinaError): boolean {
+  const lacksRoute = status === 404 && code === "bad-request";
+  return !retryable && (code === "http" || lacksRoute || status === 401 || DENIALS.includes(code));
+}
+
+/** Of the errors of two addresses, the one to throw: an agent's own says more than a proxy's page, and that says more than silence. */
+export function moreTelling(earlier: PatinaError | undefined, later: PatinaError): PatinaError {
+  const rankOf = ({ status, code, retryable }: PatinaError): number =>
+    status === 0 ? 0 : 1 + Number(code !== "http") * (retryable ? 2 : 1);
+  return earlier === undefined || rankOf(later) >= rankOf(earlier) ? later : earlier;
+}
+
+/** A proxy may answer in the agent's place with a page of its own, and call that a success. */
+export function isWebPage(headers: Headers): boolean {
+  return /^text\/html/i.test(headers.get("content-type") ?? "");
+}
+
+export function webPageAt(url: string, status: number): PatinaError {
+  const hint = "Name the address of an agent's API, or check the routes of the proxy in front of it.";
+  return new PatinaError("http", `${url} answers with a web page instead of Patina's API`, { status, hint });
 }
 
 /** An agent that has not caught up may not know a valid token yet, so its refusal is not the last word. */
@@ -53,7 +78,7 @@ export function noAgent(): PatinaError {
 /** The error of a write that may have run. An agent's own error stays, since it says what happened. */
 export function writeError(error: PatinaError): PatinaError {
   const { code, message, status } = error;
-  if (code !== "agent-unreachable" && !(code === "http" && status >= 500)) return error;
+  if (code !== "agent-unreachable" && !(code === "http" && (status >= 500 || status < 300))) return error;
   const hint = "The write may have been committed. Read the rows before you repeat it.";
   return new PatinaError("outcome-unknown", `outcome unknown: ${message}`, { status, hint });
 }

@@ -1,11 +1,13 @@
 /** An app's list, kept current by a watch, for programs that send requests to its machines. */
-import { anyOf } from "./agents.js";
+import { estimatedAgeMs, ListAge } from "./list-age.js";
 import { type Patina, readerOf, type Schema } from "./patina.js";
 import { PatinaError } from "./patina-error.js";
 import { Picker } from "./picking.js";
 import type { Endpoint } from "./placement.js";
 import type { WatchOptions } from "./resolving.js";
+import { LinkedController } from "./signals.js";
 import { pause, RETRY_MAX_MS, warn } from "./streams.js";
+import { AGE } from "./watching.js";
 
 export interface FollowedApp {
   /** The last list that an agent has given. It stays while no agent answers, or none can tell where the app runs. */
@@ -21,6 +23,10 @@ export interface FollowedApp {
 
 /** What `followApp` returns. `FollowedApp` gains no members, since programs implement it for their tests. */
 export interface LiveApp extends FollowedApp {
+  /** The list has every change that is older than this. It keeps growing while no agent confirms the list. */
+  readonly ageMs: number;
+  /** False if a region did not answer when the list was made, and may have more machines. */
+  readonly complete: boolean;
   /**
    * Reports that a machine has failed, for example by refusing a connection. For the next ten seconds, `pick` gives its traffic to the
    * other machines of its region, if there are any.
@@ -45,18 +51,23 @@ export async function followApp<Tables extends Schema>(
   app: string,
   options: WatchOptions = {},
 ): Promise<LiveApp> {
-  const [picker, closing, reader] = [new Picker(), new AbortController(), readerOf(patina)];
-  const signal = anyOf(reader?.signal, options.signal, closing.signal);
-  let hasList = false;
+  const [picker, age, reader] = [new Picker(), new ListAge(), readerOf(patina)];
+  const closing = new LinkedController(reader?.signal, options.signal);
+  const { signal } = closing;
+  const watching = { ...options, signal, [AGE]: age };
+  let [hasList, isComplete] = [false, false];
+  /** Only the watch of a stand-in leaves the age to this function. */
+  const estimate = new ListAge();
   let onList = (): void => undefined;
   const firstList = new Promise<void>((resolve) => (onList = resolve));
   const keepCurrent = async (): Promise<void> => {
     for (let isReported = false; ; isReported = true) {
       try {
-        for await (const { endpoints } of patina.watch(app, { ...options, signal })) {
-          if (endpoints === undefined) continue;
-          picker.take(endpoints);
-          [hasList, isReported] = [true, false];
+        for await (const placement of patina.watch(app, watching)) {
+          if (placement.endpoints === undefined) continue;
+          picker.take(placement.endpoints);
+          estimate.set(estimatedAgeMs(placement, 0));
+          [hasList, isComplete, isReported] = [true, placement.complete === true, false];
           onList();
         }
         return; // Only the watch of a stand-in ends.
@@ -69,7 +80,7 @@ export async function followApp<Tables extends Schema>(
       await pause(RETRY_MAX_MS, signal);
     }
   };
-  const running = keepCurrent();
+  const running = keepCurrent().finally(() => closing.release());
   await Promise.race([firstList, running]);
   // A mistake in the program's `onRetry` must not freeze the list in silence.
   void running.catch((thrown: unknown) => {
@@ -78,6 +89,12 @@ export async function followApp<Tables extends Schema>(
   return {
     get endpoints() {
       return picker.endpoints;
+    },
+    get ageMs() {
+      return Number.isFinite(age.ms) ? age.ms : estimate.ms;
+    },
+    get complete() {
+      return isComplete;
     },
     pick: (tried = []) => picker.pick(tried),
     reportFailure: (machine) => picker.reportFailure(machine),

@@ -1,8 +1,8 @@
 /** A scheduler's lease. While the program runs, it renews the lease at its worker's agent. When it dies, its rows stop passing. */
-import { anyOf } from "./agents.js";
 import { call, type Caller } from "./calls.js";
 import { type Patina, readerOf, type Schema } from "./patina.js";
 import { PatinaError } from "./patina-error.js";
+import { LinkedController } from "./signals.js";
 
 export interface Lease {
   /** The worker whose agent keeps the lease. */
@@ -31,8 +31,8 @@ export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, n
   const reader = checked(patina, name);
   const path = `/v1/registrars/${encodeURIComponent(name)}`;
   const worker = await renew(reader, path);
-  const closed = new AbortController();
-  const ended = anyOf(reader.signal, closed.signal);
+  const closed = new LinkedController(reader.signal);
+  const ended = closed.signal;
   const renewer = { ...reader, timeoutMs: Math.min(reader.timeoutMs, ANSWER_WITHIN_MS) };
   let renewal: Promise<void> | undefined;
   let isFailing = false;

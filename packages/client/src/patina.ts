@@ -1,20 +1,15 @@
 /** What a program does with Patina: resolve and watch apps, query and follow rows, write objects. */
-import { Agents, anyOf } from "./agents.js";
+import { Agents } from "./agents.js";
 import { call } from "./calls.js";
 import { PatinaError } from "./patina-error.js";
 import type { EndpointList, Placement } from "./placement.js";
 import { getRow, live, query, type Reader } from "./reading.js";
-import {
-  endpoints,
-  type EndpointsOptions,
-  resolve,
-  type ResolveOptions,
-  watch,
-  type WatchOptions,
-} from "./resolving.js";
+import { endpoints, type EndpointsOptions, resolve, type ResolveOptions, type WatchOptions } from "./resolving.js";
+import { LinkedController } from "./signals.js";
 import { endable } from "./streams.js";
 import { fetchTrusting } from "./trusting-fetch.js";
 import { statementOf } from "./values.js";
+import { watch } from "./watching.js";
 
 export interface CallOptions {
   /** For one request at one agent; 10 s if left out. */
@@ -130,11 +125,14 @@ function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): 
     throw new PatinaError("bad-request", `timeoutMs cannot be ${timeoutMs}`, { status: 400, hint });
   }
   const reader: Reader = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
-  const until = (own: AbortSignal | undefined): Reader => ({ ...reader, signal: anyOf(signal, own) });
+  const until = async <T>(own: AbortSignal | undefined, work: (reader: Reader) => Promise<T>): Promise<T> => {
+    const over = new LinkedController(signal, own);
+    return work({ ...reader, signal: over.signal }).finally(() => over.release());
+  };
   const patina: Client<Tables> = {
-    resolve: async (app, wanted = {}) => resolve(until(wanted.signal), app, wanted),
-    endpoints: async (app, wanted = {}) => endpoints(until(wanted.signal), app, wanted),
-    watch: (app, wanted = {}) => endable(until(wanted.signal), (follower) => watch(follower, app, wanted)),
+    resolve: async (app, wanted = {}) => until(wanted.signal, async (caller) => resolve(caller, app, wanted)),
+    endpoints: async (app, wanted = {}) => until(wanted.signal, async (caller) => endpoints(caller, app, wanted)),
+    watch: (app, wanted = {}) => endable(reader, (follower) => watch(follower, app, wanted), wanted.signal),
     query: async (sql, ...values) => query(reader, statementOf(sql, values)),
     live: (sql, ...values) =>
       endable(reader, (follower) => live({ ...follower, acceptBehind }, statementOf(sql, values))),

@@ -9,17 +9,17 @@ export const TRIAL_EVERY_MS = 2000;
 export const TRIAL_WITHIN_MS = 5000;
 
 export class Preference {
-  readonly #named: readonly string[];
+  readonly named: readonly string[];
   /** When each may be tried again, in the order of their failures. */
   readonly #failed = new Map<string, number>();
 
   constructor(named: readonly string[]) {
-    this.#named = named;
+    this.named = named;
   }
 
   /** As they were named, but those that have failed come last. */
   get urls(): readonly string[] {
-    return [...this.#named.filter((url) => !this.#failed.has(url)), ...this.#failed.keys()];
+    return [...this.named.filter((url) => !this.#failed.has(url)), ...this.#failed.keys()];
   }
 
   noteFailure(url: string): void {
@@ -33,12 +33,12 @@ export class Preference {
 
   /** True if an agent that was named before this one answers. */
   hasBetter(url: string): boolean {
-    return this.#before(url).some((better) => !this.#failed.has(better));
+    return this.before(url).some((better) => !this.#failed.has(better));
   }
 
   /** Tries the failed agents that were named before this one. Each has one trial at a time, whichever call begins it. */
   async tryBetter(url: string, answers: (url: string) => Promise<boolean>): Promise<void> {
-    const due = this.#before(url).filter((better) => (this.#failed.get(better) ?? Infinity) <= performance.now());
+    const due = this.before(url).filter((better) => (this.#failed.get(better) ?? Infinity) <= performance.now());
     const trials = due.map(async (better) => {
       this.#failed.set(better, Infinity);
       if (await answers(better).catch(() => false)) this.noteAnswer(better);
@@ -47,7 +47,8 @@ export class Preference {
     await Promise.all(trials);
   }
 
-  #before(url: string): readonly string[] {
-    return this.#named.slice(0, this.#named.indexOf(url));
+  /** The agents that were named before this one. */
+  before(url: string): readonly string[] {
+    return this.named.slice(0, this.named.indexOf(url));
   }
 }

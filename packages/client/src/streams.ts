@@ -1,10 +1,21 @@
 /** Streams of JSON lines that begin again when they break, at the next agent. */
-import { anyOf, type Ask } from "./agents.js";
+import type { Ask } from "./agents.js";
 import type { Caller } from "./calls.js";
-import { errorIn, isSetUpWrongly, noAgent, unanswered } from "./failure.js";
+import {
+  errorIn,
+  isDenial,
+  isSetUpWrongly,
+  isWebPage,
+  moreTelling,
+  noAgent,
+  unanswered,
+  webPageAt,
+} from "./failure.js";
 import { linesOf } from "./lines.js";
 import { PatinaError } from "./patina-error.js";
 import { TRIAL_EVERY_MS, TRIAL_WITHIN_MS } from "./preference.js";
+import type { Scout } from "./scout.js";
+import { LinkedController } from "./signals.js";
 
 export interface Follower extends Caller {
   /** Undefined to warn once for each outage. */
@@ -19,8 +30,8 @@ export interface Stream<T> {
   readonly read: (events: readonly unknown[], url: string) => T[];
   /** True if the next request will not meet this error again. */
   readonly isMended?: (error: PatinaError) => boolean;
-  /** Only for an app's list, which returns to the agent that was named first: what to ask there, and the first event that shows it is back. */
-  readonly trial?: { readonly ask: Ask; readonly isPassed: (event: unknown) => boolean };
+  /** Only for an app's list, which moves to a better agent when there is one. */
+  readonly scout?: Scout;
 }
 
 const RETRY_MIN_MS = 100;
@@ -28,28 +39,39 @@ export const RETRY_MAX_MS = 5000;
 /** Agents send a sign of life every 15 s. A stream that is silent for longer than this, or than its agent says, is opened again. */
 const SILENT_MAX_MS = 35_000;
 const OPEN_MAX_MS = 60_000;
-/** How often an open stream looks whether a trial is due, or another call's trial has passed. */
-const LOOK_BACK_EVERY_MS = TRIAL_EVERY_MS / 4;
+/** How often an open stream lets its scout check whether a search is due. */
+const LOOK_EVERY_MS = TRIAL_EVERY_MS / 4;
 
-/** Yields what arrives together. Throws errors that another try cannot mend, and reports all others. */
+/** Yields what arrives together. Throws the statement's own errors, and a refusal once every address has refused. Reports all others. */
 export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGenerator<T[], void, void> {
   const { agents, timeoutMs, signal, onRetry } = follower;
-  /** Undefined once the stream has been open: a wrong certificate may then be a passing fault. */
-  let unusable: Set<string> | undefined = new Set();
-  for (let failures = 0; ; failures++) {
-    const [url] = stream.trial === undefined ? agents.urls : agents.preference.urls;
+  /** The addresses whose latest answer was a refusal, and those that have failed in this round. Other streams reorder the agents too. */
+  const [refusals, tried] = [new Map<string, PatinaError>(), new Set<string>()];
+  let [hasOpened, failures] = [false, 0];
+  let chosen: string | undefined;
+  for (;;) {
+    if (tried.size === agents.urls.length) tried.clear();
+    const url = chosen ?? (stream.scout ? agents.preference : agents).urls.find((it) => !tried.has(it));
     if (url === undefined) throw noAgent();
     let error = new PatinaError("agent-unreachable", `${url} has ended the stream`);
-    const leaving = new AbortController();
-    const staying = { ...follower, signal: anyOf(signal, leaving.signal) };
-    const looking = stream.trial && lookBack(staying, url, stream.trial, leaving);
+    let isRefused = false;
+    const leaving = new LinkedController(signal);
+    const staying = { ...follower, signal: leaving.signal };
+    const moveTo = (better: string): void => {
+      chosen = better;
+      leaving.abort();
+    };
+    chosen = undefined;
     try {
       // Each failure doubles the time, so that a live query with a slow first run still opens.
-      for await (const lines of open(staying, url, stream, Math.min(OPEN_MAX_MS, timeoutMs * 2 ** failures))) {
+      const withinMs = Math.min(OPEN_MAX_MS, timeoutMs * 2 ** failures);
+      if (stream.scout) void keepLooking(staying, url, stream.scout, moveTo);
+      for await (const lines of open(staying, url, stream, withinMs)) {
         const events = lines.map((line): unknown => JSON.parse(line));
         const read = stream.read(events, url);
-        [failures, unusable] = [0, undefined];
-        if (stream.trial !== undefined && read.length > 0) agents.preference.noteAnswer(url);
+        [failures, hasOpened] = [0, true];
+        for (const known of [refusals, tried]) known.clear();
+        if (stream.scout && read.length > 0) agents.preference.noteAnswer(url);
         yield read; // The consumer throws if an error among the events will last.
         const told = errorLineOf(events.at(-1));
         if (told === undefined) continue;
@@ -58,42 +80,48 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
       }
     } catch (thrown) {
       signal?.throwIfAborted();
-      if (leaving.signal.aborted) continue; // This agent works, and a better one is back.
+      if (leaving.signal.aborted) continue; // This agent works, and there is a better one.
       error = thrown instanceof PatinaError ? thrown : unanswered(url, thrown).error;
-      if (stream.isMended?.(error) === true) continue; // This agent works, and the next request is another one.
-      if (!error.retryable) throw error;
-      if (isSetUpWrongly(thrown) && unusable?.add(url).size === agents.urls.length) throw error;
+      chosen = stream.isMended?.(error) === true ? url : undefined;
+      if (chosen !== undefined) continue; // This agent works, and the next request is another one.
+      // A watch has no statement, so each of its errors may be that of one agent.
+      if (!error.retryable && !isDenial(error) && error.status < 500 && !stream.scout) throw error;
+      // Once the stream has been open, a wrong certificate or a maintenance page may be a passing fault.
+      isRefused = error.status >= 300 ? !error.retryable : !hasOpened && (isSetUpWrongly(thrown) || isDenial(error));
     } finally {
-      clearInterval(looking);
       leaving.abort();
     }
+    if (!isRefused) refusals.delete(url);
+    else if (refusals.set(url, error).size === agents.urls.length) throw [...refusals.values()].reduce(moreTelling);
     if (onRetry !== undefined) onRetry(error);
     else if (failures === agents.urls.length) warn(error);
     agents.demote(url);
-    await pause(Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** failures) * (0.5 + Math.random() / 2), signal);
+    tried.add(url);
+    // An address that refuses must not lengthen the wait for the others. A round in which all refuse has thrown above.
+    await pause(
+      isRefused ? 0 : Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** failures) * (0.5 + Math.random() / 2),
+      signal,
+    );
+    failures++;
   }
 }
 
-/** Aborts `leaving` once an agent that was named before `url` answers again. */
-function lookBack(
-  follower: Follower,
-  url: string,
-  { ask, isPassed }: NonNullable<Stream<unknown>["trial"]>,
-  leaving: AbortController,
-): ReturnType<typeof setInterval> {
-  const { preference } = follower.agents;
-  const answers = async (better: string): Promise<boolean> => {
-    for await (const [first] of open(follower, better, { next: () => ask }, TRIAL_WITHIN_MS))
-      if (first !== undefined) return isPassed(JSON.parse(first));
-    return false;
-  };
-  const timer = setInterval(() => {
-    if (preference.hasBetter(url)) leaving.abort();
-    else void preference.tryBetter(url, answers);
-  }, LOOK_BACK_EVERY_MS);
-  // A program may drop a generator without ending it. In a browser, a timer is a number.
-  (timer as { unref?: () => void }).unref?.();
-  return timer;
+/** Ends with the caller's signal. */
+async function keepLooking(caller: Caller, url: string, scout: Scout, moveTo: (url: string) => void): Promise<void> {
+  const isOver = (): boolean => caller.signal?.aborted === true;
+  while (!isOver()) {
+    // A program may drop a generator without ending it. In a browser, a timer is a number.
+    await new Promise((resolve) => (setTimeout(resolve, LOOK_EVERY_MS) as { unref?: () => void }).unref?.());
+    const better = isOver() ? undefined : await scout.look(caller, url).catch(() => undefined);
+    if (better !== undefined && !isOver()) moveTo(better);
+  }
+}
+
+/** Opens a stream at one agent for a trial. Undefined if it ends without an event. */
+export async function firstEventAt(caller: Caller, url: string, ask: Ask): Promise<unknown> {
+  for await (const [first] of open(caller, url, { next: () => ask }, TRIAL_WITHIN_MS))
+    if (first !== undefined) return JSON.parse(first);
+  return undefined;
 }
 
 /** An agent says in its last line why it ends a stream. The status makes the error retryable, since the stream is opened again. */
@@ -118,13 +146,17 @@ export function warn({ message }: PatinaError): void {
 export function endable<T>(
   follower: Follower,
   start: (follower: Follower) => AsyncGenerator<T, void, void>,
+  signal?: AbortSignal,
 ): AsyncGenerator<T, void, void> {
   const left = new AbortController();
   const generator = (async function* () {
+    const over = new LinkedController(follower.signal, signal, left.signal);
     try {
-      yield* start({ ...follower, signal: anyOf(follower.signal, left.signal) });
+      yield* start({ ...follower, signal: over.signal });
     } catch (thrown) {
       if (!left.signal.aborted) throw thrown;
+    } finally {
+      over.release();
     }
   })();
   const end = generator.return.bind(generator);
@@ -136,22 +168,23 @@ export function endable<T>(
 }
 
 async function* open(
-  { agents, signal }: Follower,
+  { agents, signal }: Caller,
   url: string,
-  { next, onOpen }: Pick<Stream<unknown>, "next" | "onOpen">,
+  stream: Pick<Stream<unknown>, "next" | "onOpen">,
   withinMs: number,
 ): AsyncGenerator<string[], void, void> {
-  const over = new AbortController();
+  const over = new LinkedController(signal);
   const abortAfter = (ms: number): ReturnType<typeof setTimeout> =>
     setTimeout(() => over.abort(new Error(`silent for ${ms} ms`)), ms);
   let silence = abortAfter(withinMs);
   try {
-    const response = await agents.fetch(url, next(), anyOf(signal, over.signal));
+    const response = await agents.fetch(url, stream.next(), over.signal);
     if (response.status >= 300) throw errorIn(response, await response.text());
+    if (isWebPage(response.headers)) throw webPageAt(url, response.status);
     clearTimeout(silence);
     const silentMaxMs = Number(response.headers.get("patina-silent-max-ms")) || SILENT_MAX_MS;
     silence = abortAfter(silentMaxMs);
-    onOpen?.(response.headers);
+    stream.onOpen?.(response.headers);
     for await (const lines of linesOf(response)) {
       clearTimeout(silence);
       silence = abortAfter(silentMaxMs);

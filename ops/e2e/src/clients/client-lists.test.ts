@@ -4,7 +4,15 @@ import { readFileSync } from "node:fs";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { type Client, connect, followApp, type FollowedApp, type PatinaError, withOptions } from "@patina/client";
+import {
+  type Client,
+  connect,
+  followApp,
+  type FollowedApp,
+  type LiveApp,
+  type PatinaError,
+  withOptions,
+} from "@patina/client";
 import { authorizedFetch } from "@patina/api/client";
 import { buildRelease, type Fleet, hasRelease, type Host, LAST_RELEASE, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -35,7 +43,7 @@ async function put({ name, client, cluster }: Host, app: string, tags: readonly 
   await client.request("/v1/tables/machines/rows", { method: "PUT", body });
 }
 
-async function follow(...args: Parameters<typeof followApp>): Promise<FollowedApp> {
+async function follow(...args: Parameters<typeof followApp>): Promise<LiveApp> {
   const app = await followApp(...args);
   onTestFinished(() => app.close());
   return app;
@@ -62,6 +70,8 @@ async function expectRightRouting(agent: Host, name: string): Promise<void> {
   await put(iad, name, ["patina.weight=19", "blue"]);
   await untilPicked(app, { "iad-0": 95, "iad-1": 5 });
   expect(app.endpoints).toEqual((await patina.endpoints(name, { near: "iad" })).endpoints);
+  await expect.poll(() => app.complete).toBe(true);
+  expect(app.ageMs).toBeLessThan(Infinity);
   expect(app.pick(app.endpoints.slice(0, 2))?.region).toBe("fra");
   await untilPicked(await follow(patina, name, { near: "iad", tags: ["blue"] }), { "iad-1": 100 });
   await untilPicked(await follow(patina, name, { near: "iad", regions: ["fra"] }), { "fra-0": 100 });
@@ -218,6 +228,37 @@ test("a refused token fails the start, and later is reported while the list stay
   await expect.poll(() => statuses).toContain(401);
   await untilPicked(app, { "fra-0": 100 });
 });
+
+test("a followed app passes over a router that refuses its token, and ages while its worker is away", async () => {
+  const [iad, router] = [fleet.host("iad-1"), fleet.host("global-1")];
+  await put(iad, "aged", [""]);
+  const ca = ["iad", "global"].map((it) => readFileSync(join(fleet.authority(it), "ca.crt"), "utf8")).join("");
+  const statuses: number[] = [];
+  const onRetry = ({ status }: PatinaError): void => void statuses.push(status);
+  const app = await follow(
+    connect([router.api, iad.api], { ca, token: await fleet.token("iad", "read"), onRetry }),
+    "aged",
+  );
+  await until("the agent has stated an age, which is below any estimate", () => app.ageMs < 5000);
+  await iad.kill();
+  const [killedMs, before] = [performance.now(), statuses.length];
+  await until("the router has refused again", () => statuses.slice(before).includes(401));
+  expect(performance.now() - killedMs).toBeLessThanOrEqual(app.ageMs);
+  await iad.start();
+  await put(iad, "aged", ["", ""]);
+  await untilPicked(app, { "iad-0": 50, "iad-1": 50 });
+}, 60_000);
+
+test("a followed app leaves a worker that is cut off from its region and its router", async () => {
+  const [first, second] = [fleet.host("iad-1"), await fleet.add("iad")];
+  await put(second, "cut", [""]);
+  const app = await follow(connectTo(first, second), "cut");
+  await untilPicked(app, { "iad-0": 100 });
+  await fleet.cutOff([first]);
+  onTestFinished(async () => fleet.heal());
+  await second.client.transact(["UPDATE machines SET address = 'moved.test:1' WHERE app = 'cut'"]);
+  await until("the list has the new address", () => app.pick()?.host === "moved.test");
+}, 90_000);
 
 test.skipIf(!hasRelease(LAST_RELEASE))(
   "an agent of the last release gives the same routing",

@@ -117,6 +117,7 @@ export const appRoutes = declare({
       near: NEAR,
       regions: text("Only endpoints of these, by commas."),
       tag: texts("Only endpoints with these tags."),
+      ages: flag("In a watch of all regions: also send the list's age, after changes and every four seconds."),
       limit: MACHINES,
     },
     lines: watchLine,

@@ -185,6 +185,9 @@ export const watchLine = named("WatchLine", () => {
     z.object({ lagged: z.int() }).describe("The watcher has missed so many changes. A snapshot follows."),
     z.object({ reset: z.string() }).describe("`from` is unknown here. A snapshot follows."),
     z
+      .object({ ageMs: z.number().optional(), openMs: z.int() })
+      .describe("Only with `ages`: the age of the list as at `/endpoints`, and the time since the request arrived."),
+    z
       .object({ ...instancesFields(), class: placementClass().nullable(), age_ms: z.number().optional() })
       .describe("The only form at a worker without `everywhere`: the app in its region."),
     keepAlive(),

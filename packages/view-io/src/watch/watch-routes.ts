@@ -5,9 +5,10 @@
  *   GET /v1/watch                        many apps on one WebSocket: {"watch": APP, "from": TOKEN} and {"unwatch": APP}
  *
  * A worker serves the first with `everywhere=true`. Both start with a snapshot, or after `from` with the missed changes, and continue with every change. `watch-socket.ts` has
- * the second.
+ * the second. With `ages=true`, the first also sends the list's age after each group of changes, and as its keep-alive.
  */
 import { leaseOf } from "@patina/api";
+import { monotonicMs } from "@patina/system";
 import type { WatchLine } from "@patina/view";
 import type { Context } from "hono";
 import { stream } from "hono/streaming";
@@ -33,6 +34,7 @@ export async function streamWatch(
   app: string,
   keepAliveMs = KEEP_ALIVE_MS,
 ): Promise<Response> {
+  const [openedMs, hasAges] = [monotonicMs(), c.req.query("ages") === "true"];
   const watcher = await watches.open(
     app,
     c.req.query("from"),
@@ -41,18 +43,27 @@ export async function streamWatch(
   );
   c.header("content-type", "application/x-ndjson");
   c.header("patina-silent-max-ms", String(SILENT_MAX_MS));
+  if (hasAges) c.header("patina-ages", "true");
+  const ageLine = (): string =>
+    `${JSON.stringify({ ageMs: watcher.ageMs(), openMs: Math.floor(monotonicMs() - openedMs) })}\n`;
+  const signOfLife = (): string => (hasAges && watcher.ageMs() !== undefined ? ageLine() : " ");
   return stream(c, async (out) => {
     out.onAbort(() => watcher.close());
     if (c.req.raw.signal.aborted) watcher.close(); // The client has left while the watch was opening.
     let isWriting = false;
-    const keepAlive = setInterval(() => (isWriting ? undefined : void write(" ")), keepAliveMs);
+    const keepAlive = setInterval(() => (isWriting ? undefined : void write(signOfLife())), keepAliveMs);
     const write = async (piece: string | Uint8Array): Promise<void> => {
       isWriting = true;
       await out.write(piece);
       isWriting = false;
     };
     try {
-      while (await watcher.ready()) for (const line of watcher.take()) await write(bytesOf(line));
+      // A watch that resumes may have missed nothing.
+      if (hasAges && watcher.ageMs() !== undefined) await write(ageLine());
+      while (await watcher.ready()) {
+        const pieces = [...watcher.take().map(bytesOf), ...(hasAges ? [ageLine()] : [])];
+        for (const piece of pieces) await write(piece);
+      }
     } catch {
       // Released clients know no line for an error. They return when the stream ends, and learn the reason if it still holds.
     } finally {

@@ -6,7 +6,7 @@
 import { AppError, asAppError, Shares } from "@patina/base";
 import type { Viewpoint } from "@patina/placement";
 import { monotonicMs, newCounter } from "@patina/system";
-import { aged, AppWatch, defaultWatchConfig, RestingApps, type View, type WatchLine } from "@patina/view";
+import { aged, AppWatch, defaultWatchConfig, RestingApps, type Seen, type View, type WatchLine } from "@patina/view";
 import type { WatchQuestion } from "../list-question.js";
 import { settled } from "../settled.js";
 import { systemClock } from "../system-clock.js";
@@ -32,6 +32,8 @@ export interface Watcher {
   ready(): Promise<boolean>;
   /** The events since the last call, or `lagged` and a snapshot. Call it only when they can be sent. */
   take(): readonly WatchLine[];
+  /** The age of the list in the events that were taken, as at `/endpoints`. Undefined while further events wait. */
+  ageMs(): number | undefined;
   close(): void;
 }
 
@@ -50,6 +52,11 @@ interface Watched {
   readonly key: string;
   readonly watch: AppWatch;
   readonly watchers: Set<OpenWatcher>;
+  readonly regions: readonly string[] | undefined;
+  /** What the latest update was made of. */
+  seen?: Seen;
+  /** Set while a change of the app waits for its update: the time up to which the watch has every change. */
+  currentAtMs?: number | undefined;
 }
 
 export interface WatchesOptions extends Omit<Viewpoint, "places"> {
@@ -123,7 +130,7 @@ export class Watches {
     if (room !== undefined) this.#end(room.loser, full(room.why));
     if (this.#watchers.size >= watchersMax) loser?.end(full(ofWatchers));
     this.#stopLingering(watched);
-    const watcher = new OpenWatcher(watched.watch, () => this.#leave(watched, watcher, share));
+    const watcher = new OpenWatcher(watched, () => this.#leave(watched, watcher, share));
     watched.watchers.add(watcher);
     this.#watchers.hold(watcher, share);
     for (const shares of [this.#apps, watched.of.shares]) shares.hold(watched, share);
@@ -145,7 +152,11 @@ export class Watches {
 
   #watch(app: string, key: string, question: WatchQuestion): Watched {
     const outdate = (): void => {
-      for (const watched of of.questions.values()) of.due.add(watched);
+      const nowMs = monotonicMs();
+      for (const watched of of.questions.values()) {
+        of.due.add(watched);
+        watched.currentAtMs ??= nowMs - (ageOf(watched, nowMs) ?? 0);
+      }
       this.#changed.add(app);
     };
     const of: WatchedApp = this.#byApp.get(app) ?? {
@@ -155,7 +166,13 @@ export class Watches {
       stop: this.#options.view.watch(app, outdate),
     };
     const watch = new AppWatch(app, newCounter().toString(36), defaultWatchConfig, question);
-    const watched: Watched = { of, key, watch, watchers: new Set() };
+    const watched: Watched = {
+      of,
+      key,
+      watch,
+      watchers: new Set(),
+      regions: question.regions === "first" ? undefined : question.regions,
+    };
     this.#byApp.set(app, of);
     of.questions.set(key, watched);
     this.#all.add(watched);
@@ -178,13 +195,15 @@ export class Watches {
     if (!this.#all.has(watched)) return;
     const { view, rules, ownRegion } = this.#options;
     try {
-      const { placement, isPending, hasPartialMap, hasLastWord, madeMs } = view.peek(watched.watch.app);
+      const seen = view.peek(watched.watch.app);
+      const { placement, isPending, hasPartialMap, hasLastWord, madeMs } = seen;
       if (isPending) return;
       const regions = placement.regions.map((region) => aged(region, monotonicMs() - madeMs));
       watched.watch.update(
         { placement: { ...placement, regions }, hasPartialMap, hasLastWord },
         { rules, ownRegion, places: view.regions },
       );
+      [watched.seen, watched.currentAtMs] = [seen, undefined];
       this.#trim(watched);
       for (const watcher of watched.watchers) watcher.wake();
     } catch (thrown) {
@@ -226,6 +245,11 @@ export class Watches {
   }
 }
 
+function ageOf({ seen, regions, currentAtMs }: Watched, nowMs: number): number | undefined {
+  if (seen === undefined) return undefined;
+  return currentAtMs === undefined ? seen.ageMs(nowMs, regions) : Math.ceil(nowMs - currentAtMs);
+}
+
 /** Throws `too-many` if the caller has its share. */
 function loserOf<Item>(shares: Shares<Item>, share: string, what: string): Item {
   const loser = shares.loserFor(share);
@@ -238,6 +262,7 @@ function full(what: string): AppError {
 }
 
 class OpenWatcher implements Watcher {
+  readonly #watched: Watched;
   readonly #watch: AppWatch;
   readonly #onEnd: () => void;
   /** The position after the events that were taken. */
@@ -246,8 +271,9 @@ class OpenWatcher implements Watcher {
   #error: AppError | undefined;
   #wake: (() => void) | undefined;
 
-  constructor(watch: AppWatch, onEnd: () => void) {
-    this.#watch = watch;
+  constructor(watched: Watched, onEnd: () => void) {
+    this.#watched = watched;
+    this.#watch = watched.watch;
     this.#onEnd = onEnd;
   }
 
@@ -270,6 +296,10 @@ class OpenWatcher implements Watcher {
     const lines = this.#watch.since(this.#token);
     this.#token = this.#watch.token;
     return lines;
+  }
+
+  ageMs(): number | undefined {
+    return this.#token === this.#watch.token && !this.#isOver ? ageOf(this.#watched, monotonicMs()) : undefined;
   }
 
   wake(): void {

@@ -1,0 +1,97 @@
+/**
+ * Looks for a better agent while a watch stays open at its present one. That is an agent which was named earlier and is well again, or any
+ * agent with a better list while the present list has gaps. Each watch decides for itself, since an agent may be good for one app only.
+ */
+import type { Caller } from "./calls.js";
+import { compare, gapsOf, isCurrent, isNoWorse, type Listing } from "./gaps.js";
+import { TRIAL_EVERY_MS } from "./preference.js";
+
+/** The pause between two searches doubles up to this, since a list may be incomplete at every agent for days. */
+export const SEARCH_EVERY_MAX_MS = 8000;
+
+export interface Questions {
+  /** The first state of a new watch at that agent; undefined if it has no list. */
+  readonly watched: (caller: Caller, url: string) => Promise<Listing | undefined>;
+  /** That agent's answer at `/endpoints`, which names its gaps and its age. */
+  readonly listed: (caller: Caller, url: string) => Promise<Listing>;
+  readonly hasNear: boolean;
+}
+
+export class Scout {
+  readonly #questions: Questions;
+  /** Before the first state, any list is good enough, and the failover looks for one. */
+  #present: Listing = {};
+  #hasGaps = false;
+  #pauseMs = TRIAL_EVERY_MS;
+  #dueMs = 0;
+
+  constructor(questions: Questions) {
+    this.#questions = questions;
+  }
+
+  /** Takes the watch's latest state. A new gap brings the next search forward. */
+  note(present: Listing): void {
+    const known = gapsOf(this.#present);
+    const hadGaps = this.#hasGaps;
+    [this.#present, this.#hasGaps] = [present, gapsOf(present).length > 0];
+    if (!this.#hasGaps || (hadGaps && gapsOf(present).every((gap) => known.includes(gap)))) return;
+    const soonMs = performance.now() + TRIAL_EVERY_MS;
+    // A gap that closes within the first pause moves no watch.
+    this.#dueMs = hadGaps ? Math.min(this.#dueMs, soonMs) : soonMs;
+    this.#pauseMs = TRIAL_EVERY_MS;
+  }
+
+  /** Resolves with the agent to move to, if there is one. It asks nobody while no search is due. */
+  async look(caller: Caller, url: string): Promise<string | undefined> {
+    const { preference } = caller.agents;
+    const hasGaps = this.#hasGaps;
+    if (!hasGaps && !preference.hasBetter(url)) return this.#tryFailed(caller, url);
+    if (preference.named.length < 2 || performance.now() < this.#dueMs) return undefined;
+    const found = hasGaps ? await this.#compareAll(caller, url) : await this.#tryEarlier(caller, url);
+    this.#dueMs = performance.now() + this.#pauseMs;
+    this.#pauseMs = Math.min(SEARCH_EVERY_MAX_MS, 2 * this.#pauseMs);
+    return found;
+  }
+
+  /** All watches and calls of a client share these trials, so an agent that is down gets few requests. */
+  async #tryFailed(caller: Caller, url: string): Promise<string | undefined> {
+    const passed: string[] = [];
+    await caller.agents.preference.tryBetter(url, async (earlier) => {
+      const isWell = await this.#isAsGood(caller, earlier);
+      if (isWell) passed.push(earlier);
+      return isWell;
+    });
+    return caller.agents.preference.named.find((it) => passed.includes(it));
+  }
+
+  async #tryEarlier(caller: Caller, url: string): Promise<string | undefined> {
+    const earlier = caller.agents.preference.before(url);
+    const passed = await Promise.all(earlier.map(async (it) => this.#isAsGood(caller, it)));
+    return earlier.find((_, at) => passed[at]);
+  }
+
+  async #isAsGood(caller: Caller, url: string): Promise<boolean> {
+    const tried = await this.#questions.watched(caller, url).catch(() => undefined);
+    return tried !== undefined && isNoWorse(tried, this.#present);
+  }
+
+  /** Asks all agents at once, and takes the first one in the program's order that qualifies. */
+  async #compareAll(caller: Caller, url: string): Promise<string | undefined> {
+    const { listed, watched, hasNear } = this.#questions;
+    const { preference } = caller.agents;
+    const answers = new Map(preference.named.map((it) => [it, listed(caller, it).catch(() => undefined)]));
+    const own = await answers.get(url);
+    // Like is compared with like, or two agents could each look better than the other. The watch only adds which regions are current.
+    const regions = this.#present.regions?.filter(isCurrent) ?? [];
+    const present = own === undefined ? this.#present : { ...own, regions };
+    for (const [other, answer] of answers) {
+      const tried = other === url ? undefined : await answer;
+      if (tried === undefined) continue;
+      const verdict = compare(tried, present, hasNear);
+      const isWanted = verdict === "better" || (verdict === "same" && preference.before(url).includes(other));
+      // An agent may answer questions and still refuse watches.
+      if (isWanted && (await watched(caller, other).catch(() => undefined)) !== undefined) return other;
+    }
+    return undefined;
+  }
+}

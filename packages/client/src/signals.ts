@@ -1,0 +1,44 @@
+/**
+ * Joins abort signals without `AbortSignal.any`. In Node before 22.12, a signal keeps an entry for every signal that was ever derived from
+ * it, so a program's long-lived signal would grow with each call.
+ */
+
+/** All children of a signal share one listener, since Node warns about more than ten. */
+const CHILDREN = new WeakMap<AbortSignal, { readonly all: Set<AbortController>; readonly onAbort: () => void }>();
+
+/** A controller that also aborts with the first of its parents. Call `abort` or `release` when its work is done. */
+export class LinkedController extends AbortController {
+  readonly #parents: readonly AbortSignal[];
+
+  constructor(...parents: readonly (AbortSignal | undefined)[]) {
+    super();
+    this.#parents = parents.filter((parent) => parent !== undefined);
+    const aborted = this.#parents.find((parent) => parent.aborted);
+    if (aborted === undefined) for (const parent of this.#parents) adopt(parent, this);
+    else super.abort(aborted.reason);
+  }
+
+  override abort(reason?: unknown): void {
+    this.release();
+    super.abort(reason);
+  }
+
+  /** Detaches it from its parents, without aborting it. */
+  release(): void {
+    for (const parent of this.#parents) {
+      const children = CHILDREN.get(parent);
+      if (children?.all.delete(this) !== true || children.all.size > 0) continue;
+      parent.removeEventListener("abort", children.onAbort);
+      CHILDREN.delete(parent);
+    }
+  }
+}
+
+function adopt(parent: AbortSignal, child: AbortController): void {
+  const known = CHILDREN.get(parent);
+  if (known !== undefined) return void known.all.add(child);
+  const all = new Set([child]);
+  const onAbort = (): void => all.forEach((each) => each.abort(parent.reason));
+  CHILDREN.set(parent, { all, onAbort });
+  parent.addEventListener("abort", onAbort);
+}

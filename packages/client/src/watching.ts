@@ -1,0 +1,163 @@
+/** Turns the events of a watch into placements, across connections and agents. */
+import type { Ask } from "./agents.js";
+import { callAt } from "./calls.js";
+import { isCurrent, type Listing, YOUNGER_BY_MS } from "./gaps.js";
+import { type AgeLine, estimatedAgeMs, type ListAge, Transit } from "./list-age.js";
+import { PatinaError } from "./patina-error.js";
+import { type Placement, placementAfter, type WatchEvent } from "./placement.js";
+import { TRIAL_WITHIN_MS } from "./preference.js";
+import { appUnknown, listCall, pathOf, selectionOf, type WatchOptions } from "./resolving.js";
+import { Scout } from "./scout.js";
+import { firstEventAt, follow, type Follower, type Stream, warn } from "./streams.js";
+
+/** `followApp` passes its age in the options of `watch`, so that it also reaches the client through a program's own wrapper. */
+export const AGE = Symbol("age");
+
+/** After a failover to an agent with older data, the last list stays. If that agent's list then changes, it stays for at most this long. */
+export const KEEP_NEWER_MS = 60_000;
+
+export async function* watch(
+  follower: Follower,
+  app: string,
+  options: WatchOptions & { readonly [AGE]?: ListAge },
+): AsyncGenerator<Placement, void, void> {
+  for await (const states of follow(follower, new Watch(follower, app, options, options[AGE]))) yield* states;
+}
+
+class Watch implements Stream<Placement> {
+  readonly scout: Scout;
+  readonly #follower: Follower;
+  readonly #app: string;
+  readonly #wanted: Parameters<typeof pathOf>[2];
+  readonly #age: ListAge | undefined;
+  /** The agents that have had no list since the last one. */
+  readonly #unable = new Set<string>();
+  #token: string | undefined;
+  #state: Placement | undefined;
+  /** The agent that has given `#state`, and when it did. */
+  #statedBy: string | undefined;
+  #statedMs = 0;
+  #askedMs = 0;
+  /** Only while the agent sends age lines. Events then wait for the age line that follows them. */
+  #aged: { readonly transit: Transit; readonly waiting: unknown[] } | undefined;
+  /** The last list that was yielded, its agent, and the time up to which its most current region had every change. */
+  #given: { readonly state: Placement; readonly url: string; readonly newestMs: number } | undefined;
+  /** The first older list that has been held back since then. */
+  #withheld: { readonly url: string; readonly text: string; readonly sinceMs: number } | undefined;
+
+  constructor(follower: Follower, app: string, options: WatchOptions, age: ListAge | undefined) {
+    [this.#follower, this.#app, this.#age] = [follower, app, age];
+    const selection = selectionOf(options);
+    const trial = { path: pathOf(app, "watch", { everywhere: "true", ...selection }) };
+    this.#wanted = { everywhere: "true", ...selection, ages: age && "true" };
+    this.scout = new Scout({
+      watched: async (caller, url) => listIn(await firstEventAt(caller, url, trial)),
+      listed: async (caller, url) => callAt(caller, url, listCall(app, "endpoints", selection), TRIAL_WITHIN_MS),
+      hasNear: options.near !== undefined,
+    });
+  }
+
+  next(): Ask {
+    this.#askedMs = performance.now();
+    return { path: pathOf(this.#app, "watch", { ...this.#wanted, from: this.#token }) };
+  }
+
+  onOpen(headers: Headers): void {
+    this.#aged = headers.has("patina-ages") ? { transit: new Transit(this.#askedMs), waiting: [] } : undefined;
+  }
+
+  read(events: readonly unknown[], url: string): Placement[] {
+    if (this.#aged === undefined) return this.#take(events, url, undefined);
+    const { transit, waiting } = this.#aged;
+    waiting.push(...events);
+    const ready = waiting.splice(0, waiting.findLastIndex(isAgeLine) + 1);
+    const line = ready.at(-1);
+    if (!isAgeLine(line)) return [];
+    const delayMs = transit.delayMs(line, performance.now());
+    return this.#take(ready, url, line.ageMs === undefined ? undefined : line.ageMs + delayMs);
+  }
+
+  #take(events: readonly unknown[], url: string, ageMs: number | undefined): Placement[] {
+    const states = this.#apply(events, url);
+    const [state, given, nowMs] = [this.#state, this.#given, performance.now()];
+    if (state?.endpoints === undefined) return states;
+    const newestMs = nowMs - youngestMs(state, nowMs - this.#statedMs);
+    // A keep-alive confirms the list too, but not while the state is still that of the last agent.
+    if (this.#statedBy !== url) return [];
+    const isOlder = given !== undefined && given.url !== url && newestMs < given.newestMs - YOUNGER_BY_MS;
+    if (isOlder && this.#withholds(state, url, nowMs)) return [];
+    if (states.length === 0 && state !== given?.state) states.push(state);
+    [this.#given, this.#withheld] = [{ state, url, newestMs }, undefined];
+    this.#age?.set(ageMs ?? estimatedAgeMs(state, nowMs - this.#statedMs));
+    return states;
+  }
+
+  /** An agent that is cut off has nothing to add. One whose list changes may be the only survivor, and is believed in the end. */
+  #withholds({ endpoints }: Placement, url: string, nowMs: number): boolean {
+    const text = JSON.stringify(endpoints);
+    if (this.#withheld?.url !== url) this.#withheld = { url, text, sinceMs: this.#withheld?.sinceMs ?? nowMs };
+    return text === this.#withheld.text || nowMs < this.#withheld.sinceMs + KEEP_NEWER_MS;
+  }
+
+  /** Returns the states after these events. Throws if the next agent should be asked. */
+  #apply(events: readonly unknown[], url: string): Placement[] {
+    const states: Placement[] = [];
+    const before = this.#state;
+    let reached = this.#token;
+    this.#token = undefined; // After an error below, the watch starts over with a snapshot.
+    for (const event of events as readonly WatchEvent[]) {
+      if (Object.keys(event).length === 0 || isAgeLine(event)) continue; // Keeps the connection open.
+      if ("region" in event && typeof event.region === "string") throw agentTooOld(url);
+      this.#state = placementAfter(this.#state, event);
+      reached = "token" in event ? event.token : undefined;
+      if (this.#state !== undefined && !isUnknown(event)) states.push(this.#state);
+    }
+    const [state, last] = [this.#state, states.at(-1)];
+    if (last !== undefined && last.complete === undefined) {
+      this.#state = undefined;
+      throw agentTooOld(url);
+    }
+    if (state !== before && state !== undefined) {
+      [this.#statedBy, this.#statedMs] = [url, performance.now()];
+      if (state === last && state.endpoints !== undefined) this.#unable.clear();
+      else this.#noteUnable(url);
+      this.scout.note(state);
+    }
+    this.#token = reached;
+    return states;
+  }
+
+  /** Another agent may know. The last one that is asked keeps the watch, and tells as soon as it can. */
+  #noteUnable(url: string): void {
+    const { agents, onRetry = warn } = this.#follower;
+    if (this.#unable.has(url)) return;
+    if (this.#unable.add(url).size < agents.urls.length) throw appUnknown(this.#app);
+    onRetry(appUnknown(this.#app));
+  }
+}
+
+function isAgeLine(event: unknown): event is AgeLine {
+  return typeof event === "object" && event !== null && "openMs" in event;
+}
+
+/** The age of the list's most current region. `sinceMs` has passed since the agent stated the ages. */
+function youngestMs({ regions }: Placement, sinceMs: number): number {
+  const ages = regions.map((region) => (isCurrent(region) ? 0 : region.ageMs + sinceMs));
+  return ages.length === 0 ? 0 : Math.min(...ages);
+}
+
+function listIn(event: unknown): Listing | undefined {
+  const state = placementAfter(undefined, (event ?? {}) as WatchEvent);
+  return state?.endpoints === undefined || state.complete === undefined ? undefined : state;
+}
+
+/** No region could say where the app is, so the caller keeps its last list. */
+function isUnknown(event: WatchEvent): boolean {
+  return "snapshot" in event && event.snapshot.missing !== undefined;
+}
+
+/** A watch of 0.3.0 or older ignores `tags` and `regions`, so its lists must not be used. The status makes the client try the next agent. */
+function agentTooOld(url: string): PatinaError {
+  const message = `${url} runs Patina 0.3.0 or older, whose watches this client cannot use`;
+  return new PatinaError("not-ready", message, { status: 503, hint: "Upgrade that agent." });
+}

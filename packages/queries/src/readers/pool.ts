@@ -1,9 +1,11 @@
 /**
  * Runs users' queries, schema plans and costly writes in a few separate processes. Work past its deadline or its memory limit, and
- * work whose caller has left, is ended by killing its process; the agent itself goes on.
+ * work whose caller has left, is ended by killing its process; the agent itself goes on. A process that is still starting has not
+ * been given any work, so it stays for the next caller. Otherwise a caller with a short timeout would never get an answer.
  */
-import { AppError, assert, type SqlValue, type Statement } from "@patina/base";
+import { AppError, asAppError, assert, type SqlValue, type Statement } from "@patina/base";
 import type { PlannedSchema, Rehearsed, SchemaChange } from "@patina/store";
+import { monotonicMs } from "@patina/system";
 import { memoryBytes, watchMemory } from "./memory.js";
 import { Reader } from "./reader.js";
 import { type TurnLimits, Turns } from "./turns.js";
@@ -19,6 +21,8 @@ export interface ReaderPoolConfig extends TurnLimits {
   readonly deadlineMs: number;
   /** A plan may have to try a new CHECK on every row of a table. */
   readonly planDeadlineMs: number;
+  /** A process that is not ready after this time is killed. */
+  readonly startMs: number;
   /** A process ends after this time without work. The next query waits for a new one to start. */
   readonly idleMs: number;
 }
@@ -33,6 +37,7 @@ export const defaultReaderPoolConfig: ReaderPoolConfig = {
   memoryBytesMax: 256 << 20,
   deadlineMs: 10_000,
   planDeadlineMs: 120_000,
+  startMs: 30_000,
   idleMs: 120_000,
 };
 
@@ -166,39 +171,54 @@ export class ReaderPool {
     await Promise.all([...this.#all].map((reader) => reader.end(stopping())));
   }
 
-  /** Waits for a process. The deadline and the caller's signal count from now on. */
+  /** Waits for a turn, and for a process that has started. The deadline and the caller's signal count from now on. */
   async #begin(work: Work, deadlineMs: number, { share, signal }: Asker): Promise<Turn> {
     const cancelled = (): AppError =>
       new AppError("sql-deadline", `${work.name} was cancelled`, { hint: "Send it again." });
     if (signal?.aborted === true) throw cancelled();
-    const granted = deferred();
+    const [granted, ended] = [deferred(), deferred()];
     const leave = this.#turns.ask(share, granted.resolve);
-    let [reader, isOver]: [Reader | undefined, boolean] = [undefined, false];
+    const askedMs = monotonicMs();
+    let reader: Reader | undefined;
+    /** Set once the work has its process. */
+    let waitedMs: number | undefined;
+    let failure: AppError | undefined;
+    let isOver = false;
     let stopWatching = (): void => undefined;
     const end = (error: AppError | undefined): void => {
       if (isOver) return;
-      isOver = true;
+      [isOver, failure] = [true, error];
       clearTimeout(deadline);
       stopWatching();
       signal?.removeEventListener("abort", onAbort);
-      if (reader === undefined) granted.reject(error);
-      else this.#takeBack(reader, error);
+      ended.resolve();
+      if (reader !== undefined) this.#takeBack(reader, waitedMs === undefined ? undefined : error);
       leave();
     };
+    const throwIfOver = (): void => {
+      if (this.#isClosed) end(stopping());
+      if (failure !== undefined) throw failure;
+    };
     const onAbort = (): void => end(cancelled());
-    const deadline = setTimeout(() => {
-      const what = reader === undefined ? "waited behind other statements for" : "ran longer than";
-      end(tooLate(work, `${what} ${deadlineMs} ms`));
-    }, deadlineMs);
+    const deadline = setTimeout(() => end(pastDeadline(work, deadlineMs, reader !== undefined, waitedMs)), deadlineMs);
     signal?.addEventListener("abort", onAbort);
-    await granted.promise;
-    if (this.#isClosed) end(stopping());
-    if (isOver) throw this.#isClosed ? stopping() : cancelled();
-    reader = [...this.#idle.keys()].at(-1) ?? this.#spawn();
-    this.#wake(reader);
+    await Promise.race([granted.promise, ended.promise]);
+    throwIfOver();
+    reader = this.#take(work);
+    await Promise.race([reader.started, ended.promise]).catch((thrown: unknown) => end(asAppError(thrown)));
+    throwIfOver();
+    waitedMs = monotonicMs() - askedMs;
     const { memoryBytesMax } = this.#config;
     stopWatching = watchMemory(reader.pid, memoryBytesMax, () => end(tooLarge(work, memoryBytesMax)));
     return { reader, kill: end, finish: () => end(undefined) };
+  }
+
+  /** Prefers a process that is ready, and of those the one that was used last, so that the others can end. */
+  #take(work: Work): Reader {
+    const idle = [...this.#idle.keys()].filter(({ hasEnded }) => !hasEnded);
+    const reader = idle.findLast(({ hasStarted }) => hasStarted) ?? idle[0] ?? this.#spawn(work);
+    this.#wake(reader);
+    return reader;
   }
 
   /** With an error the process is killed. So is one that keeps much memory, which would count against the next query. */
@@ -219,10 +239,10 @@ export class ReaderPool {
     void reader.end(stopping());
   }
 
-  #spawn(): Reader {
-    const { rowsMax, rowBytesMax, batchRows } = this.#config;
-    const settings = { path: this.#path, rowsMax, rowBytesMax, batchRows };
-    const reader: Reader = new Reader(this.#program, settings, () => {
+  #spawn(work: Work): Reader {
+    const { rowsMax, rowBytesMax, batchRows, startMs } = this.#config;
+    const settings = { path: this.#path, rowsMax, rowBytesMax, batchRows, isForWrites: work === WRITE };
+    const reader: Reader = new Reader(this.#program, settings, startMs, () => {
       this.#all.delete(reader);
       this.#wake(reader);
     });
@@ -232,10 +252,10 @@ export class ReaderPool {
 }
 
 /** `Promise.withResolvers`, which Node 20 lacks. */
-function deferred(): { promise: Promise<void>; resolve: () => void; reject: (error: unknown) => void } {
-  let settle: Omit<ReturnType<typeof deferred>, "promise"> = { resolve: () => undefined, reject: () => undefined };
-  const promise = new Promise<void>((resolve, reject) => (settle = { resolve, reject }));
-  return { promise, ...settle };
+function deferred(): { promise: Promise<void>; resolve: () => void } {
+  let resolve = (): void => undefined;
+  const promise = new Promise<void>((settle) => (resolve = settle));
+  return { promise, resolve };
 }
 
 function stopping(): AppError {
@@ -244,6 +264,19 @@ function stopping(): AppError {
 
 function tooLate({ name, ifLate }: Work, what: string): AppError {
   return new AppError("sql-deadline", `${name} ${what}`, { hint: ifLate });
+}
+
+/** Blames the statement only if it had most of the time. `waitedMs` is undefined while the work still waits. */
+function pastDeadline(work: Work, deadlineMs: number, hasProcess: boolean, waitedMs: number | undefined): AppError {
+  if (waitedMs !== undefined && waitedMs < deadlineMs / 2) return tooLate(work, `ran longer than ${deadlineMs} ms`);
+  const whileWaiting = hasProcess
+    ? `did not begin within ${deadlineMs} ms, because its process was still starting`
+    : `waited behind other statements for ${deadlineMs} ms`;
+  const what =
+    waitedMs === undefined
+      ? whileWaiting
+      : `did not finish within ${deadlineMs} ms, of which it waited ${Math.round(waitedMs)} ms for a process`;
+  return new AppError("sql-deadline", `${work.name} ${what}`, { hint: "Send it again, or ask another agent." });
 }
 
 function tooLarge({ name, ifLarge }: Work, bytesMax: number): AppError {

@@ -7,6 +7,8 @@ export interface ReaderSettings {
   readonly rowsMax: number;
   readonly rowBytesMax: number;
   readonly batchRows: number;
+  /** The process is started for a transaction, and loads what that needs before it says that it is ready. */
+  readonly isForWrites: boolean;
 }
 
 export type ReaderRequest =
@@ -17,13 +19,15 @@ export type ReaderRequest =
       readonly params: readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
       readonly mayReadSecrets: boolean;
     }
-  /** Without statements it only makes the process ready. */
+  /** Without statements it only loads the current schema. */
   | { readonly kind: "rehearse"; readonly statements: readonly Statement[] }
   | { readonly kind: "plan"; readonly change: SchemaChange }
   | { readonly kind: "next" }
   | { readonly kind: "cancel" };
 
 export type ReaderReply =
+  /** Answers `open`. */
+  | { readonly kind: "ready" }
   | { readonly kind: "started"; readonly columns: readonly string[]; readonly types?: readonly string[] }
   | { readonly kind: "planned"; readonly planned: PlannedSchema }
   | { readonly kind: "rehearsed"; readonly rehearsed: Rehearsed }

@@ -1,17 +1,20 @@
 /** One process of a pool, as the agent sees it. */
 import { type ChildProcess, fork } from "node:child_process";
-import { AppError } from "@patina/base";
+import { AppError, asAppError } from "@patina/base";
 import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
 
-/** It runs one request at a time. */
+/** It runs one request at a time, once it has started. */
 export class Reader {
+  /** Resolves when the process can be asked. Otherwise the process is killed, and this rejects with the reason. */
+  readonly started: Promise<void>;
   readonly #process: ChildProcess;
   #pending: { resolve: (reply: ReaderReply) => void; reject: (error: Error) => void } | undefined;
   #ended: AppError | undefined;
   readonly #gone: Promise<void>;
   #isGone = false;
+  #hasStarted = false;
 
-  constructor(program: URL, settings: ReaderSettings, onGone: () => void) {
+  constructor(program: URL, settings: ReaderSettings, startMs: number, onGone: () => void) {
     this.#process = fork(program, {
       serialization: "advanced",
       stdio: ["ignore", "ignore", "pipe", "ipc"],
@@ -29,7 +32,16 @@ export class Reader {
       this.#process.on("exit", (status, signal) => gone(signal ?? `status ${status}`));
       this.#process.on("error", (thrown) => gone(thrown.message)); // The process never started, so no `exit` event follows.
     });
-    this.#send({ kind: "open", settings });
+    this.started = this.#start(settings, startMs);
+    this.started.catch(() => undefined); // Its first caller may have left.
+  }
+
+  get hasStarted(): boolean {
+    return this.#hasStarted;
+  }
+
+  get hasEnded(): boolean {
+    return this.#ended !== undefined;
   }
 
   get pid(): number | undefined {
@@ -63,6 +75,21 @@ export class Reader {
     await this.#gone;
   }
 
+  async #start(settings: ReaderSettings, startMs: number): Promise<void> {
+    const endIfStarting = (): void => void (this.#hasStarted || this.end(notStarted(startMs)));
+    // Node runs timers before it reads messages, so after a stall of the agent the answer may already have arrived.
+    const timer = setTimeout(() => setImmediate(endIfStarting), startMs);
+    try {
+      await this.ask({ kind: "open", settings });
+      this.#hasStarted = true;
+    } catch (thrown) {
+      void this.end(asAppError(thrown));
+      throw thrown;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
   /** A message fails only while the process ends, and `exit` follows. */
   #send(request: ReaderRequest): void {
     this.#process.send(request, () => undefined);
@@ -75,4 +102,10 @@ export class Reader {
     const hint = reply.hint === undefined ? {} : { hint: reply.hint };
     pending?.reject(new AppError(reply.code, reply.message, { ...hint, details: reply.details }));
   }
+}
+
+function notStarted(startMs: number): AppError {
+  return new AppError("internal", `a reader process did not start within ${startMs} ms, and was killed`, {
+    hint: "Send the request again. If it fails again, check the host's CPU, memory and disk.",
+  });
 }

@@ -33,8 +33,11 @@ export function serveQueries(dialect: Dialect): void {
   let connection: Connection | undefined;
   const answer = async (request: ReaderRequest): Promise<void> => {
     try {
-      if (request.kind === "open") connection = new Connection(request.settings, dialect);
-      else if (request.kind === "cancel") connection?.cancel();
+      if (request.kind === "open") {
+        connection = new Connection(request.settings, dialect);
+        if (request.settings.isForWrites) await connection.perform({ kind: "rehearse", statements: [] });
+        process.send?.({ kind: "ready" } satisfies ReaderReply);
+      } else if (request.kind === "cancel") connection?.cancel();
       else process.send?.(await must(connection, "an open database").perform(request));
     } catch (thrown) {
       connection?.cancel();

@@ -19,6 +19,8 @@ interface History {
   /** The next change to its rows needs a run. */
   needsProcess: boolean;
   process: RunProcess | undefined;
+  /** Why the query needs no run any more. */
+  forgotten?: AppError;
 }
 
 /** A run may be killed once to make room, and once from outside. */
@@ -76,8 +78,12 @@ export class RunPool {
     return history === undefined ? 0 : ((history.cpuMs + otherMs) * 1000) / (systemNow().monotonicMs - history.sinceMs);
   }
 
+  /** Ends the query's run. A process that is still starting has not begun it, and stays for the next query. */
   forget(id: string, reason: AppError): void {
-    this.#histories.get(id)?.process?.kill(reason);
+    const history = this.#histories.get(id);
+    if (history === undefined) return;
+    history.forgotten = reason;
+    if (history.process?.isReady === true) history.process.kill(reason);
     this.#histories.delete(id);
   }
 
@@ -104,6 +110,7 @@ export class RunPool {
     try {
       history.process = this.#take();
       await history.process.ready();
+      if (history.forgotten !== undefined) throw history.forgotten;
       timer = setInterval(makeRoom, makeRoomMs);
       const run = await history.process.run(begin());
       // A first run also plans the query, perhaps in a process that has just started.

@@ -51,8 +51,13 @@ export class RunProcess {
     return this.#ended === undefined;
   }
 
+  get isReady(): boolean {
+    return this.#isReady;
+  }
+
   async ready(): Promise<void> {
-    if (!this.#isReady) await this.#nextWithin(START_WITHIN_MS, () => lost("it did not start in time"));
+    if (!this.#isReady)
+      await this.#nextWithin(START_WITHIN_MS, () => lost(`it did not start within ${START_WITHIN_MS} ms`));
     this.#isReady = true;
   }
 

@@ -42,7 +42,7 @@ export { startEnvoy } from "./tools/envoy.js";
 export { Kubernetes, KUBERNETES_PROGRAMS } from "./tools/kubernetes.js";
 export { manualBlocks, manualText } from "./tools/manual.js";
 export { needsPodman, startPodman } from "./tools/podman.js";
-export { guideBlock, PROXIES, proxyConfig, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
+export { guideBlock, programsOf, PROXIES, proxyConfig, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
 export { Runbook } from "./tools/runbook.js";
 export { serveBoth } from "./tools/serve-both.js";
 export { SteadyRequests } from "./tools/steady-requests.js";

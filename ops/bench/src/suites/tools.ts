@@ -14,6 +14,7 @@ import {
   startBrowser,
   startPodman,
   startProgram,
+  programsOf,
   startTool,
   TOOLS,
   until,
@@ -123,7 +124,7 @@ async function following(fleet: Fleet, closing: Closing): Promise<Figure[]> {
       .join();
   };
   const readers = new Map([["placement", own]]);
-  for (const tool of TOOLS.filter(isInstalled)) {
+  for (const tool of TOOLS.filter((it) => programsOf(it).every(isInstalled))) {
     const { hosts, stop } = await startTool(fleet, tool, port);
     closing.add(async () => stop());
     readers.set(tool, hosts);

@@ -11,6 +11,7 @@ import { freePorts } from "@patina/security/testing";
 import {
   type Fleet,
   NO_CREDENTIALS,
+  programsOf,
   PROXIES,
   type RunningTool,
   seconds,
@@ -142,7 +143,7 @@ beforeAll(async () => {
   fleet = await startQuietFleet({ global: 2, iad: 2 }, NO_CREDENTIALS);
   port = await freePorts(1);
   await write([0], "deploy");
-  const installed = SETUPS.filter(({ name }) => missingPrograms([name]).length === 0);
+  const installed = SETUPS.filter(({ name }) => missingPrograms(programsOf(name)).length === 0);
   const starting = installed.map(async ({ name, isAtWorker, title }) => {
     const config = proxyConfig(fleet, name, fleet.hosts(isAtWorker ? "iad" : "global"));
     const tool = await startTool(fleet, name, port, config);
@@ -164,17 +165,21 @@ afterAll(async () => {
 }, 60_000);
 
 for (const { name, title } of SETUPS) {
-  test(`${title} loses no request while an app grows, changes its addresses and shrinks`, needs(name), () => {
-    const { tool, requests, problems } = must(proxies.get(title), title);
-    const lateMs = Math.max(...machines.map(({ host, goneMs }) => (requests.lastSentMs.get(host) ?? 0) - goneMs));
-    console.log(
-      `${title}: ${requests.answered} answers by ${requests.lastSentMs.size} machines, the last one ${seconds(lateMs)} after its row had gone`,
-    );
-    const { failed, failures } = requests;
-    expect({ failed, failures, problems }, tool.output().slice(-3000)).toEqual({
-      failed: 0,
-      failures: [],
-      problems: [],
-    });
-  });
+  test(
+    `${title} loses no request while an app grows, changes its addresses and shrinks`,
+    needs(...programsOf(name)),
+    () => {
+      const { tool, requests, problems } = must(proxies.get(title), title);
+      const lateMs = Math.max(...machines.map(({ host, goneMs }) => (requests.lastSentMs.get(host) ?? 0) - goneMs));
+      console.log(
+        `${title}: ${requests.answered} answers by ${requests.lastSentMs.size} machines, the last one ${seconds(lateMs)} after its row had gone`,
+      );
+      const { failed, failures } = requests;
+      expect({ failed, failures, problems }, tool.output().slice(-3000)).toEqual({
+        failed: 0,
+        failures: [],
+        problems: [],
+      });
+    },
+  );
 }

@@ -15,6 +15,7 @@ import {
   type Host,
   needsRealNetwork,
   PATINA,
+  proxyConfig,
   startEnvoy,
   startProgram,
   startTool,
@@ -62,7 +63,7 @@ async function send(entrance: Entrance): ReturnType<Start> {
 }
 
 async function sendThrough(tool: "haproxy" | "nginx" | "caddy" | "traefik"): ReturnType<Start> {
-  const { entrance, stop } = await startTool(fleet, tool, 9000, inGuide(`integrate/proxies#${tool}`));
+  const { entrance, stop } = await startTool(fleet, tool, 9000, proxyConfig(fleet, tool).replaceAll("hello", "web"));
   onTestFinished(async () => stop());
   return send({ ...entrance, headers: { host: entrance.headers.host.replace("hello", "web") } });
 }
@@ -180,7 +181,7 @@ async function expectCanaryLeaves(name: string, outcomes: () => readonly string[
   expect(countOf(CANARY.name, outcomes().slice(from, from + REQUESTS))).toBeLessThanOrEqual(2 * due);
 }
 
-describe("a healthy fleet", needsRealNetwork("haproxy", "nginx", "envoy", "caddy", "traefik", "jq"), () => {
+describe("a healthy fleet", needsRealNetwork("haproxy", "nginx", "envoy", "caddy", "dnsmasq", "traefik", "jq"), () => {
   beforeAll(async () => {
     const settings = ({ xds }: Host) => ({
       "consul.anonymous": "read", // For Traefik.

@@ -11,6 +11,7 @@ import {
   guideBlock,
   NO_CREDENTIALS,
   PATINA,
+  programsOf,
   runCommand,
   type RunningTool,
   type Started,
@@ -69,7 +70,7 @@ async function followLines({ output, stop }: Started): Promise<void> {
 }
 
 for (const tool of TOOLS) {
-  test(`${tool} follows an app`, { ...needs(tool), timeout: 120_000 }, async () =>
+  test(`${tool} follows an app`, { ...needs(...programsOf(tool)), timeout: 120_000 }, async () =>
     follow(await startTool(fleet, tool, port)),
   );
 }

@@ -42,8 +42,8 @@ export async function startGrpcCaller(
   const holder = ["--name", "shop", "--right", "discover"];
   await outputOf(fleet.patina("tls", "client", "--ca", fleet.authority(cluster), ...holder, "--out", dir));
   const bootstrap = guideBlock(fleet, "integrate/xds", "json")
-    .replace("patina-global:18000", agent.xds)
-    .replaceAll("/etc/patina-client/global", join(dir, cluster));
+    .replace("patina-iad:18000", agent.xds)
+    .replaceAll("/etc/patina-client/iad", join(dir, cluster));
   const file = join(dir, "bootstrap.json");
   writeFileSync(file, language === "node" ? bootstrap.replace('"type": "tls"', '"type": "insecure"') : bootstrap);
   const env = { GRPC_XDS_BOOTSTRAP: file, GRPC_VERBOSITY: "NONE", no_grpc_proxy: "127.0.0.0/8,10.0.0.0/8" };

@@ -11,14 +11,15 @@ export interface RunningEnvoy extends Started {
   readonly entrance: Entrance;
 }
 
-/** It runs in `region`, and follows the app `web` at the listener `agent.xds`. */
-export async function startEnvoy(fleet: Fleet, agent: Host, region: string): Promise<RunningEnvoy> {
+/** It runs in `region`, and follows the app `web` at the xDS listeners of `agent` and of `second`, which is in the same cluster. */
+export async function startEnvoy(fleet: Fleet, agent: Host, region: string, second = agent): Promise<RunningEnvoy> {
   const port = await freePorts(1);
   const config = guideBlock(fleet, "integrate/xds", "yaml")
     .replace("region: iad", `region: ${region}`)
     .replace("TOKEN", await fleet.token(agent.cluster, "read"))
-    .replace("global-1.internal, port_value: 18000", agent.xds.replace(":", ", port_value: "))
-    .replace("/etc/patina-client/global.ca.crt", join(agent.tlsDir, "ca.crt"))
+    .replace("iad-1.internal, port_value: 18000", agent.xds.replace(":", ", port_value: "))
+    .replace("iad-2.internal, port_value: 18000", second.xds.replace(":", ", port_value: "))
+    .replace("/etc/patina-client/iad.ca.crt", join(agent.tlsDir, "ca.crt"))
     .replace("port_value: 8001", `port_value: ${port}`);
   const file = join(mkdtempSync(join(fleet.dir, "envoy")), "envoy.yaml");
   writeFileSync(file, config);

@@ -27,16 +27,20 @@ export const PROXIES = ["haproxy", "caddy", "nginx", "traefik"] as const;
 export const TOOLS = [...PROXIES, "prometheus"] as const;
 type Tool = (typeof TOOLS)[number];
 
+const TRAEFIK_FILE = "/etc/traefik/patina.yml";
+/** Separates a proxy's own configuration from the second file of its section: Traefik's dynamic one, or that of Caddy's dnsmasq. */
+const NEXT_FILE = "---\n";
+
 /** Enough for a proxy that chooses among three machines by chance. */
 const REQUESTS = 20;
 
-/** The first block of a page or section in this language, with the addresses of this fleet. `agents` are those that a proxy asks. */
-export function guideBlock(
-  fleet: Fleet,
-  page: string,
-  language = "\\w+",
-  agents: readonly Host[] = fleet.hosts("iad"),
-): string {
+/** The first block of a page or section in this language, with the addresses of this fleet. */
+export function guideBlock(fleet: Fleet, page: string, language = "\\w+"): string {
+  return inFleet(fleet, must(manualBlocks(page, language)[0], `a block in ${page}`));
+}
+
+/** `agents` are those that a proxy asks. */
+function inFleet(fleet: Fleet, block: string, agents: readonly Host[] = fleet.hosts("iad")): string {
   const [router] = fleet.hosts("global");
   const [first, second = first] = agents;
   const places: Record<string, string | undefined> = {
@@ -45,18 +49,31 @@ export function guideBlock(
     7128: router?.consul,
     7131: first?.dns,
     7132: second?.dns,
-    7134: first?.consul,
-    7135: second?.consul,
+    7134: consulOf(first),
+    7135: consulOf(second),
   };
-  const block = must(manualBlocks(page, language)[0], `a block in ${page}`);
-  return block.replaceAll(/127\.0\.0\.1:(71\d\d)/g, (_, port: string) =>
-    must(places[port], port).replace("https://", ""),
+  // dnsmasq writes `#` before a port.
+  return block.replaceAll(/127\.0\.0\.1([:#])(71\d\d)/g, (_, separator: string, port: string) =>
+    must(places[port], port)
+      .replace("https://", "")
+      .replace(/:(?=\d+$)/, separator),
   );
+}
+
+/** By its IP address, because only the fleet's own programs can resolve the names of its hosts. */
+function consulOf(agent: Host | undefined): string | undefined {
+  return agent?.dns.replace(/\d+$/, new URL(agent.consul).port);
 }
 
 /** The guide's configuration for a proxy that asks the first two of these agents, or the only one. */
 export function proxyConfig(fleet: Fleet, proxy: (typeof PROXIES)[number], agents?: readonly Host[]): string {
-  return guideBlock(fleet, `integrate/proxies#${proxy}`, undefined, agents);
+  const blocks = manualBlocks(`integrate/proxies#${proxy}`, `(?:${proxy}|yaml|dnsmasq)`);
+  return inFleet(fleet, blocks.join(NEXT_FILE), agents);
+}
+
+/** The programs that a tool needs with the guide's configuration. */
+export function programsOf(tool: Tool): string[] {
+  return tool === "caddy" ? [tool, "dnsmasq"] : [tool];
 }
 
 /** `appPort` is the port of the app's machines. */
@@ -68,8 +85,14 @@ export async function startTool(
 ): Promise<RunningTool> {
   const listen = `127.0.0.1:${await freePorts(1)}`;
   const dir = mkdtempSync(join(fleet.dir, tool));
-  const file = join(dir, "config.yml");
-  const own = config.replace(/127\.0\.0\.1:800\d\b/, listen).replace(":8080;", `:${appPort};`);
+  const [file, secondFile] = [join(dir, "config.yml"), join(dir, "second.yml")];
+  const [own = "", further] = config
+    .replace(/127\.0\.0\.1:800\d\b/, listen)
+    .replaceAll(/(?<=127\.0\.0\.1:|port=)(8010|8053)\b/g, String(await freePorts(1)))
+    .replaceAll(":8080;", `:${appPort};`)
+    .replace(TRAEFIK_FILE, secondFile)
+    .split(NEXT_FILE);
+  if (further !== undefined) writeFileSync(secondFile, further);
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
     .map((name) => `${name}_temp_path ${dir};`)
     .join(" ");
@@ -86,11 +109,13 @@ export async function startTool(
     traefik: [`--configFile=${file}`],
     prometheus: [`--config.file=${file}`, `--web.listen-address=${listen}`, `--storage.tsdb.path=${dir}/data`],
   }[tool];
+  const resolver = tool === "caddy" ? startProgram("dnsmasq", ["--no-daemon", `--conf-file=${secondFile}`]) : undefined;
   const started = startProgram(tool, args, { HOME: dir, XDG_DATA_HOME: dir, XDG_CONFIG_HOME: dir });
   const entrance = { url: `http://${listen}/`, headers: { host: tool === "traefik" ? "hello.localhost" : listen } };
   const look = async (): Promise<string[]> => (tool === "prometheus" ? targetsOf(listen) : answersOf(entrance));
   const hosts = async (): Promise<string> => [...new Set(await look().catch(() => ["failed"]))].sort().join();
-  return { ...started, entrance, hosts };
+  const stop: Started["stop"] = async (signal) => void (await Promise.all([started.stop(signal), resolver?.stop()]));
+  return { ...started, stop, entrance, hosts };
 }
 
 async function targetsOf(listen: string): Promise<string[]> {

@@ -108,7 +108,7 @@ async function untilDnsFails({ dns }: Host, code: string): Promise<void> {
   const resolver = new Resolver({ tries: 1 });
   resolver.setServers([dns]);
   const ask = async (): Promise<unknown> =>
-    resolver.resolveSrv("hello.patina.internal").catch((thrown: NodeJS.ErrnoException) => thrown.code);
+    resolver.resolveSrv("hello.patina.internal").catch((thrown: unknown) => (thrown as NodeJS.ErrnoException).code);
   await until(`the DNS answers with ${code}`, async () => (await ask()) === code, WITHIN_MS);
 }
 

@@ -179,9 +179,8 @@ export class ReaderPool {
     const [granted, ended] = [deferred(), deferred()];
     const leave = this.#turns.ask(share, granted.resolve);
     const askedMs = monotonicMs();
-    let reader: Reader | undefined;
-    /** Set once the work has its process. */
-    let waitedMs: number | undefined;
+    // The work has a process once it has its turn, and a waiting time once that process has started.
+    let [reader, waitedMs]: [Reader | undefined, number | undefined] = [undefined, undefined];
     let failure: AppError | undefined;
     let isOver = false;
     let stopWatching = (): void => undefined;

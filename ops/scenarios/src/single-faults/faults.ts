@@ -13,6 +13,7 @@ const SYNC_MS = 2000;
 const MTU_BYTES = 1400;
 const META = { keys: 6, bytes: 500 } as const;
 const STALLED = ["stalled-replication", "overdue-changes"];
+const STORE_TROUBLE = ["failing-checkpoints", "unreadable-store", "separate-store"];
 const LOSS_PERCENT = 10;
 /** Longer than the ten seconds after which a router counts a region as lost. */
 const ROUTER_CUT_MS = 15_000;
@@ -213,7 +214,7 @@ const lostStore: Fault = async ({ fleet }) => {
     renameSync(`${dir}.lost`, dir);
     await fleet.nameServer.start();
   };
-  return { prove: async () => untilReports(fleet.workers, ["failing-checkpoints", "unreadable-store"]), end };
+  return { prove: async () => untilReports(fleet.workers, STORE_TROUBLE), end };
 };
 
 /** The far callers' router is cut off from their nearest region, so they leave it. Then they have to come back to it. */

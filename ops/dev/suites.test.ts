@@ -1,10 +1,10 @@
 /** No test file is left out of CI for good, and a failure hides no other. */
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { runWithin, turnAt, turnOf, TURNS } from "./ci/rotation.mjs";
+import { runWithin, singleFaultsOf, turnAt, turnOf, TURNS } from "./ci/rotation.mjs";
 import { filesOf, runsAlone } from "./suites.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -39,6 +39,17 @@ test("all commits of a day have the same long proofs, and the days of a fortnigh
     proofs.filter((name) => turnOf(name) === turnOn(day, "12:00:00")),
   );
   expect(ofTurns.flat().toSorted()).toEqual(proofs.toSorted());
+});
+
+test("the last turn still has a case of the table of single faults, and no turn has more than two", () => {
+  const casesOf = (turn: number): string[] => {
+    const [program, ...args] = singleFaultsOf(turn).command;
+    return execFileSync(program, [...args, "--list"], { cwd: ROOT, encoding: "utf8" })
+      .trim()
+      .split("\n");
+  };
+  expect(casesOf(TURNS)[0]).toMatch(/^[a-z-]+ /);
+  expect(casesOf(1).length).toBeLessThanOrEqual(2);
 });
 
 test("CI runs the stages after a failed one, and ends with what has failed", () => {

@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { relative } from "node:path";
 import { parseArgs } from "node:util";
 import { root } from "../build/step.mjs";
-import { runWithin, turnAt, turnOf, TURNS } from "./rotation.mjs";
+import { runWithin, singleFaultsOf, turnAt, turnOf, TURNS } from "./rotation.mjs";
 
 const USAGE = `usage: npm run proof:turn -- [--list] [--turn 1-${TURNS} | --commit COMMIT] [--minutes N]
 
@@ -63,7 +63,8 @@ function run({ name, command }, seconds) {
 }
 
 const { turn, minutes, isList } = readArguments();
-const proofs = allProofs().filter(({ name }) => turnOf(name) === turn);
+// The table comes first, so that a turn without enough time still reaches it.
+const proofs = [singleFaultsOf(turn), ...allProofs().filter(({ name }) => turnOf(name) === turn)];
 say(`turn ${turn} of ${TURNS}:${proofs.map(({ name }) => `\n  ${name}`).join("")}`);
 if (!isList) {
   const { passed, failed, unreached } = runWithin(proofs, () => minutes * 60 - process.uptime(), run);

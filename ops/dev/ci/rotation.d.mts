@@ -5,6 +5,8 @@ export function turnAt(unixSeconds: number): number;
 
 export function turnOf(name: string): number;
 
+export function singleFaultsOf(turn: number): { name: string; command: [program: string, ...args: string[]] };
+
 type Outcome = "passed" | "failed" | "unreached";
 
 export function runWithin<Proof>(

@@ -18,6 +18,12 @@ export function turnOf(name) {
   return (createHash("sha256").update(name).digest().readUInt32BE() % TURNS) + 1;
 }
 
+/** Each turn plays a part of the table of single faults, and all turns together play every case. */
+export function singleFaultsOf(turn) {
+  const args = ["single-faults", "--part", `${turn}/${TURNS}`];
+  return { name: args.join(" "), command: [process.execPath, "ops/scenarios/dist/main.js", ...args] };
+}
+
 /** Runs one proof after the other, also after a failure. `run` gets the seconds that are left, and says which list the proof belongs to. */
 export function runWithin(proofs, secondsLeft, run) {
   const outcome = { passed: [], failed: [], unreached: [] };

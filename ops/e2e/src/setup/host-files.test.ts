@@ -125,7 +125,7 @@ test("a worker gets its drain, which no join restarts, and a registrar if it has
     "start --no-block patina-drain@iad",
   ]);
   expect(units[2]?.text).toContain(
-    `ExecStop=-${process.execPath} ${home}/ops/cli/bin/patina.js workers drain --agent unix:`,
+    `ExecStopPost=-${process.execPath} ${home}/ops/cli/bin/patina.js workers drain --agent unix:`,
   );
   expect(unitsOf("iad", { isNew: false, registrar: "none" })).toHaveLength(2);
   expect(unitsOf("global", { isNew: false, registrar: "none" })).toHaveLength(1);

@@ -11,6 +11,7 @@
  *   checks/       the health checks of the first three
  *   kubernetes/   the pods of a cluster, whose rows have no worker
  */
+export { waitForAgent } from "./agent-wait.js";
 export { assertMayRead, compareCatalogs, type Compared, datacentersOf } from "./compare/catalogs.js";
 export { ConsulApi } from "./follow/consul-api.js";
 export { keepClusterRegistered, leaveCluster } from "./registering-cluster.js";

@@ -2,6 +2,7 @@
 import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import type { Self } from "@patina/consul-protocol";
+import { waitForAgent } from "./agent-wait.js";
 import { Health } from "./checks/health.js";
 import { TtlReports } from "./checks/ttl-reports.js";
 import { consulListener, ownAgent } from "./consul/catalog-relay.js";
@@ -45,6 +46,13 @@ interface WatchedSource extends Source {
   watch?(onChanged: () => void, signal: AbortSignal): Promise<void>;
 }
 
+interface Opened {
+  readonly sources: ReadonlyMap<SourceName, WatchedSource>;
+  readonly agent: ConsulAgent | undefined;
+  /** The rows of each source at the start. */
+  readonly stored: ReadonlyMap<SourceName, StoredRows>;
+}
+
 /** Runs until `stop`. */
 export async function keepRegistered(worker: Worker, wanted: Sources, stop: AbortSignal): Promise<void> {
   const { client, stateDir, say } = worker;
@@ -53,10 +61,9 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
   const self = withHostOf(address, worker.self);
   const { node } = self;
   const place = { dir: stateDir, worker: node };
-  const { sources, agent } = await openSources({ ...worker, self }, wanted, address);
-
-  const stored = new Map<SourceName, StoredRows>();
-  for (const name of sources.keys()) stored.set(name, (await new OwnRows(client, node, name).read()).rows);
+  const opened = await waitForAgent(async () => openSources({ ...worker, self }, wanted, address), say, stop);
+  if (opened === undefined) return;
+  const { sources, agent, stored } = opened;
   const statesIn = (rows: StoredRows): Map<string, string> =>
     new Map([...rows].map(([id, { state }]) => [id, String(state)]));
   const earlier = new Map([...stored].map(([name, rows]) => [name, statesIn(rows)]));
@@ -93,11 +100,12 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
   }
 }
 
+/** It starts nothing, so it can be repeated. */
 async function openSources(
   { client, self, stateDir, say }: Worker,
   { docker, servicesDir, consul, fromConsul }: Sources,
   address: WorkerAddress,
-): Promise<{ sources: Map<SourceName, WatchedSource>; agent: ConsulAgent | undefined }> {
+): Promise<Opened> {
   const place = { dir: stateDir, worker: self.node };
   const sources = new Map<SourceName, WatchedSource>();
   if (docker !== undefined) sources.set("docker", new Docker(docker.socket, withHostOf(address, docker)));
@@ -106,12 +114,14 @@ async function openSources(
   const catalog = consul?.catalog === undefined ? ownAgent(client) : consulListener(consul.catalog);
   const agent = consul && new ConsulAgent({ address: consul.address, catalog, place, self, say });
   if (agent !== undefined) sources.set("consul", agent);
-  const stored = async (): Promise<Names> => {
+  const names = async (): Promise<Names> => {
     const { rows } = await new OwnRows(client, self.node, "consul").read();
     return new Map([...rows].map(([id, { app }]) => [id, String(app)]));
   };
-  if (fromConsul !== undefined) sources.set("consul", new FollowedConsul(fromConsul, stored));
-  return { sources, agent };
+  if (fromConsul !== undefined) sources.set("consul", new FollowedConsul(fromConsul, names));
+  const stored = new Map<SourceName, StoredRows>();
+  for (const name of sources.keys()) stored.set(name, (await new OwnRows(client, self.node, name).read()).rows);
+  return { sources, agent, stored };
 }
 
 /** The `host` of the result is always the worker's present one. */

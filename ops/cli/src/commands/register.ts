@@ -4,7 +4,15 @@ import { AppError, asAppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { formatAddress, parseAddress, sourceOfCluster } from "@patina/endpoints";
 import { learnApi, useCaller } from "@patina/operator";
-import { ConsulApi, keepClusterRegistered, keepRegistered, leave, leaveCluster, type Worker } from "@patina/registrar";
+import {
+  ConsulApi,
+  keepClusterRegistered,
+  keepRegistered,
+  leave,
+  leaveCluster,
+  waitForAgent,
+  type Worker,
+} from "@patina/registrar";
 import { Command, Option } from "commander";
 import { configDir } from "../contexts/contexts.js";
 import { localAgent } from "../contexts/local-agent.js";
@@ -130,7 +138,9 @@ async function register(flags: RegisterFlags): Promise<void> {
   if ((docker ?? services ?? consul ?? flags.fromConsul ?? flags.leave) === undefined)
     throw new AppError("bad-request", "there is nothing to register", { hint: NAME_A_SOURCE });
   const client = new PatinaClient(flags.agent ?? localAgent());
-  const self = await identify(client, flags.address);
+  const stop = flags.leave === true ? undefined : stopAtSignals();
+  const self = await askAgent(async () => identify(client, flags.address), stop);
+  if (self === undefined) return;
   const worker = {
     client,
     self,
@@ -138,8 +148,7 @@ async function register(flags: RegisterFlags): Promise<void> {
     stateDir: flags.state ?? configDir(),
     say: note,
   };
-  if (flags.leave === true) return leave(worker);
-  const stop = stopAtSignals();
+  if (stop === undefined) return leave(worker);
   const sources = {
     docker:
       docker === undefined ? undefined : { socket: docker, isInternal: flags.internal === true, network, composeNames },
@@ -166,14 +175,12 @@ async function registerCluster(name: string, flags: RegisterFlags): Promise<void
   const agents = agentsIn(flags.agent ?? localAgent());
   const client = new PatinaClient(agents);
   useCaller({ regions: {}, global: [] }, process.env);
-  const region = await regionAt(client, agents.length);
-  for (const agent of agents) learnApi(agent, region);
-  if ((await client.callIfThere(API.listWorkers))?.self === undefined)
-    throw notRegional(client, "Name agents of the cluster's region.");
+  const stop = url === undefined ? undefined : stopAtSignals();
+  const region = await askAgent(async () => identifyRegion(client, agents), stop);
+  if (region === undefined) return;
   const parts = { client, source, stateDir: flags.state ?? configDir(), say: note };
-  if (url === undefined) return leaveCluster(parts);
+  if (url === undefined || stop === undefined) return leaveCluster(parts);
   note(`registering the pods of ${name} in ${region}. The rows stay when this command ends.`);
-  const stop = stopAtSignals();
   const place = { url, accountDir: flags.kubernetesAccount, namespace };
   await keepClusterRegistered(parts, place, stop.signal).finally(() => stop.abort());
 }
@@ -185,6 +192,19 @@ function agentsIn(list: string): string[] {
   throw new AppError("bad-request", `--agent: "${bad}" is no URL`, {
     hint: "Write https://HOST:PORT, and commas between several.",
   });
+}
+
+/** A registrar waits for its agent until `stop`, and then gets undefined. `--leave` has no `stop`, and fails at once. */
+async function askAgent<T>(ask: () => Promise<T>, stop: AbortController | undefined): Promise<T | undefined> {
+  return stop === undefined ? ask() : waitForAgent(ask, note, stop.signal);
+}
+
+async function identifyRegion(client: PatinaClient, agents: readonly string[]): Promise<string> {
+  const region = await regionAt(client, agents.length);
+  for (const agent of agents) learnApi(agent, region);
+  if ((await client.callIfThere(API.listWorkers))?.self === undefined)
+    throw notRegional(client, "Name agents of the cluster's region.");
+  return region;
 }
 
 /** A silent agent uses up the time of one call, and the next call goes to another agent. */

@@ -340,6 +340,27 @@ test("registrations are answered like Consul's", NEEDS_EXAMPLES, async () => {
   expect(await replay(`http://${address}`, true)).toEqual({ replayed: 12, differences: [] });
 });
 
+test("a registrar that starts before its agent waits for it, but not with --leave or a mistake", async () => {
+  const host = fleet.host("iad-1");
+  const statusOf = async (...args: string[]): Promise<unknown> => (await runPatina([...command, ...args])).status;
+  const consul = ["--consul", `127.0.0.1:${await freePorts(1)}`];
+  expect(await statusOf(...consul, "--agent", host.api)).toBe(4); // It lacks the fleet's authority.
+  expect(await statusOf(...consul, "--agent", host.api.replace("https:", "http:"))).toBe(1);
+
+  await host.stop();
+  const ofCluster = ["--kubernetes", "east", "--kubernetes-api", "https://127.0.0.1:1", "--agent", host.api];
+  const registrars = [consul, ofCluster].map((args) =>
+    startProgram(process.execPath, [PATINA, ...command, ...args], fleet.env),
+  );
+  for (const { stop } of registrars) onTestFinished(async () => stop());
+  for (const { output } of registrars)
+    await expect.poll(output, SOON).toMatch(/waiting for the agent: .* does not answer/);
+  expect(await statusOf("--leave")).toBe(4);
+  await host.start();
+  for (const { output } of registrars)
+    await expect.poll(output, SOON).toMatch(/registering (for iad-1|the pods of east)/);
+}, 120_000);
+
 test("--leave removes the registered rows and no others", async () => {
   expect((await runPatina([...command, "--consul", "0.0.0.0:8500"])).status).toBe(2);
   const agent = await listenToLeases(fleet.host("iad-1").socket, join(fleet.dir, "leaving.sock"));

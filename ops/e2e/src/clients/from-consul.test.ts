@@ -163,6 +163,31 @@ test("a reload of many services starts no failing one, and removes none", needs(
   await expectRows(WEB, DB);
 });
 
+test("services in a crash loop hold up no neighbour, also during a reload", needs("consul"), async () => {
+  const { length } = registrar.log();
+  let isLooping = true;
+  const loops = Array.from({ length: sized(30, 60) }, async (_, at) => {
+    // Consul's answers set the pace, so that some service has returned at every look.
+    while (isLooping) {
+      await admin("agent/service/register", { ID: `loop-${at}`, Name: "loop", Check: { TTL: "1h" } });
+      await admin(`agent/service/deregister/loop-${at}`);
+    }
+  });
+  try {
+    const check = { Name: "neighbour", ServiceID: "db/1", TTL: "1h" };
+    await expectLogged(/db is stopped/, async () => admin("agent/check/register", check));
+    await admin("agent/reload");
+    await expectLogged(/late is started/, async () => admin("agent/service/register", { Name: "late" }));
+    await expectLogged(/late: removed/, async () => admin("agent/service/deregister/late"));
+    expect(registrar.log().slice(length)).not.toMatch(/db is started|(db\/1|web): removed|nothing vouches/);
+    await expectLogged(/db is started/, async () => admin("agent/check/deregister/neighbour"));
+  } finally {
+    isLooping = false;
+    await Promise.all(loops);
+  }
+  await expectRows(WEB, DB);
+});
+
 test("an idle host writes nothing, although a check's output changes", needs("consul"), async () => {
   const runs = join(dir, "runs");
   const Args = ["sh", "-c", `printf . >> ${runs}; cat ${runs}; exit 2`];

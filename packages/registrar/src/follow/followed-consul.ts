@@ -3,17 +3,27 @@ import { setTimeout as delay } from "node:timers/promises";
 import { AppError, messageOf } from "@patina/base";
 import { z } from "zod";
 import type { Listing, Source } from "../listing.js";
-import { agreed, type Entries, entriesOf, isAlike, listedCheck, listedService, listingOf } from "./agent-state.js";
+import {
+  agreed,
+  type Entries,
+  entriesOf,
+  isAlike,
+  isPlain,
+  listedCheck,
+  listedService,
+  listingOf,
+} from "./agent-state.js";
 import { type ConsulApi, fitsPath, HEALTH_STATUSES, healthOfName, TOKEN_HINT } from "./consul-api.js";
-import { isSettled, lostOf, type Parts, partsOf } from "./reloading.js";
+import { type Look, SteadyView } from "./reloading.js";
 
 /** The agent's lists have no blocking queries. */
 const LOOK_EVERY_MS = 500;
+/** While a change waits for further looks. */
 const NEXT_LOOK_AFTER_MS = 150;
-/** A reload that outlasts these looks fails the listing. */
+/** A listing fails if an earlier row is not accounted for after so many looks. */
 const LOOKS_MAX = 200;
-/** On a busy host, the first listing waits for so many pairs of looks until each earlier row is accounted for. */
-const FIRST_TRIES_MAX = 10;
+/** A service in a crash loop may be back just when its absence is to be confirmed, but hardly so often without being listed. */
+const UNLISTED_TIMES_MAX = 5;
 
 const servicesShape = z.record(z.string(), listedService);
 const checksShape = z.record(z.string(), listedCheck);
@@ -23,19 +33,20 @@ const instancesShape = z.array(z.object({ Service: z.object({ ID: z.string() }) 
 /** By id, the names of services that have a row. */
 export type Names = ReadonlyMap<string, string>;
 
-interface Look {
-  readonly entries: Entries;
-  /** Also those of Connect. */
-  readonly ids: ReadonlySet<string>;
-  readonly parts: Parts;
-}
-
 export class FollowedConsul implements Source {
   readonly #api: ConsulApi;
   readonly #stored: () => Promise<Names>;
-  #known: Entries | undefined;
-  #parts: Parts = new Set();
-  #hasListed = false;
+  readonly #view = new SteadyView();
+  #known: Entries = new Map();
+  /** Of the last look. They become known if the next look agrees. */
+  #seen: Entries | undefined;
+  #isSettled = false;
+  /** The rows at the last listing. */
+  #rows: Names = new Map();
+  /** The services whose absence Consul has confirmed, for as long as they have a row. */
+  #absent = new Set<string>();
+  /** By id, how often Consul has had a service that its list has lacked since. */
+  readonly #unlisted = new Map<string, number>();
   /** Of the watch's last update. */
   #failure: Error | undefined;
   #last: Promise<unknown> = Promise.resolve();
@@ -51,9 +62,9 @@ export class FollowedConsul implements Source {
     try {
       const entries = await this.#inTurn(async () => {
         if (this.#failure !== undefined) throw this.#failure; // A second wait for a Consul that hangs would prolong the vouching.
-        return this.#update(stored);
+        await this.#accountFor(stored);
+        return this.#known;
       });
-      this.#hasListed = true;
       return listingOf(entries);
     } catch (cause) {
       throw cause instanceof AppError ? new Error(`${cause.message}. ${cause.hint}`, { cause }) : cause;
@@ -63,15 +74,17 @@ export class FollowedConsul implements Source {
   async watch(onChanged: () => void, signal: AbortSignal): Promise<void> {
     const update = async (): Promise<Entries | string> => {
       this.#failure = undefined;
-      return this.#update(new Map()).catch((thrown: unknown) => {
+      return this.#update().catch((thrown: unknown) => {
         this.#failure = thrown instanceof Error ? thrown : new Error(messageOf(thrown));
         return this.#failure.message;
       });
     };
-    for (let before: unknown; !signal.aborted; await delay(LOOK_EVERY_MS, 0, { signal }).catch(() => undefined)) {
+    for (let before: unknown; !signal.aborted;) {
       const now = await this.#inTurn(update);
       if (now !== before) onChanged();
       before = now;
+      const pauseMs = this.#isSettled || this.#failure !== undefined ? LOOK_EVERY_MS : NEXT_LOOK_AFTER_MS;
+      await delay(pauseMs, 0, { signal }).catch(() => undefined); // It has been stopped.
     }
   }
 
@@ -82,41 +95,53 @@ export class FollowedConsul implements Source {
     return result;
   }
 
-  /** Returns the same object while nothing changes. */
-  async #update(stored: Names, triesLeft = FIRST_TRIES_MAX): Promise<Entries> {
-    const known = this.#known ?? new Map<string, never>();
-    const look = await this.#look();
-    const ids = [...stored.keys(), ...known.keys(), ...look.entries.keys()];
-    if (ids.every((id) => known.has(id) && isAlike(known.get(id), look.entries.get(id)))) {
-      this.#parts = look.parts;
-      return (this.#known = known);
+  /** Looks until the service of each row is known or gone. After the first listing, the watch has usually seen to that. */
+  async #accountFor(rows: Names): Promise<void> {
+    this.#rows = rows;
+    this.#absent = new Set([...this.#absent].filter((id) => rows.has(id)));
+    for (let looks = 0; ; looks++) {
+      const leftOut = new Set(this.#view.look().services.flatMap((it) => (isPlain(it) ? [] : it.ID)));
+      const open = [...rows.keys()].filter((id) => !this.#known.has(id) && !this.#absent.has(id) && !leftOut.has(id));
+      if (open.length === 0 && this.#seen !== undefined) return;
+      if (looks === LOOKS_MAX) throw new Error(`Consul's service ${open[0]} keeps changing`);
+      for (const id of open) this.#view.expect(id);
+      await delay(NEXT_LOOK_AFTER_MS);
+      await this.#update();
     }
-    // Later, the watch has already waited for the loss of a row's service.
-    const unseen = this.#hasListed ? [] : partsOf(stored.keys());
-    const [first, second] = await this.#settledLooks(look, new Set([...this.#parts, ...unseen]));
-    const withRow = [...known].flatMap(([id, { service }]) => (service ? [[id, service.app] as const] : []));
-    for (const [id, name] of new Map([...stored, ...withRow]))
-      if (!first.ids.has(id) && !second.ids.has(id)) await this.#confirmAbsent(id, name);
-    this.#parts = second.parts;
-    const entries = (this.#known = agreed(known, first.entries, second.entries));
-    // A row whose service has changed between the very first looks has no earlier state to keep.
-    const open = [...stored.keys()].find((id) => !entries.has(id) && (first.entries.has(id) || second.entries.has(id)));
-    if (open === undefined) return entries;
-    if (triesLeft > 1) return this.#update(stored, triesLeft - 1);
-    throw new Error(`Consul's service ${open} keeps changing`);
   }
 
-  /** Looks again until no reload seems to be under way, and returns the last two looks. */
-  async #settledLooks(first: Look, known: Parts): Promise<[Look, Look]> {
-    const losses = [lostOf(known, first.parts)];
-    for (let before = first; losses.length < LOOKS_MAX;) {
-      await delay(NEXT_LOOK_AFTER_MS);
-      const now = await this.#look();
-      losses.push(lostOf(known, now.parts));
-      if (isSettled(losses)) return [before, now];
-      before = now;
+  /** Takes one look. Returns the same object while nothing changes. */
+  async #update(): Promise<Entries> {
+    const look = await this.#look();
+    for (const { ID } of look.services) this.#unlisted.delete(ID);
+    this.#view.take(look);
+    const gone: string[] = [];
+    for (const id of this.#view.lost) {
+      if (await this.#isGone(id)) gone.push(id);
+      else this.#view.keep(id);
     }
-    throw new Error("Consul's services keep going and coming back");
+    this.#view.forget(gone);
+    const { services, checks } = this.#view.look();
+    const seen = entriesOf(services, checks);
+    const entries = agreed(this.#known, this.#seen ?? new Map(), seen);
+    if (!areAlike(entries, this.#known)) this.#known = entries;
+    this.#seen = seen;
+    this.#isSettled = !this.#view.isInDoubt && areAlike(entries, seen);
+    return this.#known;
+  }
+
+  /** Only a service with a row needs Consul's confirmation. */
+  async #isGone(id: string): Promise<boolean> {
+    const name = this.#known.get(id)?.service?.app ?? this.#rows.get(id);
+    if (name === undefined || (await this.#isAbsent(id, name))) {
+      this.#unlisted.delete(id);
+      if (name !== undefined) this.#absent.add(id);
+      return true;
+    }
+    const times = (this.#unlisted.get(id) ?? 0) + 1;
+    this.#unlisted.set(id, times);
+    if (times >= UNLISTED_TIMES_MAX) throw new Error(`Consul has the service ${id}, but has not listed it`);
+    return false;
   }
 
   async #look(): Promise<Look> {
@@ -132,12 +157,11 @@ export class FollowedConsul implements Source {
       checks.push(...all.filter((it) => it.ServiceID === "" && !checks.some(({ CheckID }) => CheckID === it.CheckID)));
       break;
     }
-    const ids = new Set(services.keys());
-    return { entries: entriesOf([...services.values()], checks), ids, parts: partsOf(ids, checks) };
+    return { services: [...services.values()], checks };
   }
 
   /** A token without rights gets status 200 and a shorter list. Only for a single id or name does Consul tell "absent" from "forbidden". */
-  async #confirmAbsent(id: string, name: string): Promise<void> {
+  async #isAbsent(id: string, name: string): Promise<boolean> {
     const isById = fitsPath(id);
     if (!isById && !fitsPath(name))
       throw new Error(
@@ -146,9 +170,14 @@ export class FollowedConsul implements Source {
     const reply = await this.#api.ask(isById ? `/v1/agent/service/${encodeURIComponent(id)}` : healthOfName(name));
     if (reply.status === 403)
       throw new AppError("consul-refused", `Consul's token may not read the service ${id}`, { hint: TOKEN_HINT });
-    if (reply.status === 404 && (isById ? /unknown .*service/i : /^\[\]|not found/i).test(reply.body)) return;
-    if (isById) this.#api.documentIn(reply, listedService);
-    else if (this.#api.documentIn(reply, instancesShape, HEALTH_STATUSES).every((it) => it.Service.ID !== id)) return;
-    throw new Error(`Consul has the service ${id}, but has not listed it`);
+    if (reply.status === 404 && (isById ? /unknown .*service/i : /^\[\]|not found/i).test(reply.body)) return true;
+    if (!isById)
+      return this.#api.documentIn(reply, instancesShape, HEALTH_STATUSES).every((it) => it.Service.ID !== id);
+    this.#api.documentIn(reply, listedService); // Throws for any other answer than the service.
+    return false;
   }
+}
+
+function areAlike(a: Entries, b: Entries): boolean {
+  return a.size === b.size && [...a].every(([id, entry]) => isAlike(entry, b.get(id)));
 }

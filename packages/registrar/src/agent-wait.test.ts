@@ -10,7 +10,7 @@ import { waitForAgent } from "./agent-wait.js";
 
 async function serving(listener: RequestListener): Promise<string> {
   const server = createServer(listener);
-  onTestFinished(() => void server.close().closeAllConnections());
+  onTestFinished(() => server.close().closeAllConnections());
   await once(server.listen(0, "127.0.0.1"), "listening");
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }

@@ -1,11 +1,15 @@
 /** Under real systemd, a worker comes back by itself after a late start of its agent, and after the package is installed again. */
 import { execFileSync } from "node:child_process";
-import { skipBecause } from "@patina/base/testing";
+import { needs, skipBecause } from "@patina/base/testing";
 import { CHECKOUT, hasRelease, needsSystemdHosts, type SystemdHost, SystemdHosts, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 
 const RELEASED = "00e4f0f2";
-const NEEDS = hasRelease(RELEASED) ? needsSystemdHosts() : skipBecause(`not in the history: ${RELEASED}`);
+const NEEDS = [
+  needs("git"),
+  skipBecause(hasRelease(RELEASED) ? undefined : `not in the history: ${RELEASED}`),
+  needsSystemdHosts(),
+].find(({ skip }) => skip);
 /** The first run downloads Debian. */
 const LONG = { ...NEEDS, timeout: 1_200_000 };
 const WITHIN_MS = 60_000;

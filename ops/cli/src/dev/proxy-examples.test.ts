@@ -62,3 +62,10 @@ test("every HAProxy keeps its list for a day without an agent, and leaves a drai
     expect(holdSeconds(config, "nx"), config).toBeLessThan(HOLD_OTHER_SECONDS_MAX);
   }
 });
+
+test("every HAProxy holds an old machine for more than the three lookups that its replacement may need", () => {
+  for (const config of blocksIn(manual, "haproxy")) {
+    const lookupsMs = ["resolve", "retry"].map((it) => Number(new RegExp(`timeout ${it} (\\d+)ms`).exec(config)?.[1]));
+    expect(holdSeconds(config, "obsolete") * 1000, config).toBeGreaterThan(3 * Math.max(...lookupsMs));
+  }
+});

@@ -1,7 +1,7 @@
 /** Judges each machine of an app: where it can be reached, whether it passes, and whether it may get traffic. No caller is known here. */
-import { type Address, parseAddress } from "./address.js";
+import { type Address, isIpv4, isIpv6, parseAddress } from "./address.js";
 import type { Whereabouts } from "./fields.js";
-import type { MachineRow } from "./labels.js";
+import { type MachineRow, weightOf } from "./labels.js";
 import { type Moves, placesOf } from "./move-notes.js";
 import {
   type Cause,
@@ -48,6 +48,9 @@ export const defaultEndpointRules: EndpointRules = { addressColumn: "address", o
 
 /** Regions that fell silent within this time of each other are equally likely to run. */
 const LOST_TOGETHER_MS = 10_000;
+
+/** Confirmed machines take over only if they have this share of the weight already. Otherwise a guess would send all traffic to a canary. */
+const CONFIRMED_SHARE_MIN = 1 / 4;
 
 /** The column that names the worker in tables that do not say which one does. */
 export const WORKER_COLUMN = "worker";
@@ -212,7 +215,10 @@ function withLostRegions(all: Judged[], lost: readonly RegionMachines[]): Judged
   );
 }
 
-/** Demotion only chooses among the passing machines of one region, so it never empties a list or moves traffic to another region. */
+/**
+ * Demotion only chooses among the passing machines of one region, so it never empties a list or moves traffic to another region. The DNS
+ * and xDS can use only some kinds of address, so a machine yields only to machines of its own kind.
+ */
 function withDemotions(
   all: Judged[],
   regions: readonly RegionMachines[],
@@ -223,10 +229,19 @@ function withDemotions(
   const passes = ({ isStarted, reason }: Judged): boolean => isStarted && reason === undefined;
   const isUnconfirmed = ({ endpoint: { region, worker } }: Judged): boolean =>
     worker !== undefined && Object.hasOwn(workers.get(region) ?? {}, worker);
-  const confirmed = all.filter((it) => passes(it) && !isUnconfirmed(it) && isAccepted(it.row));
-  const withChoice = new Set(confirmed.map(({ endpoint }) => endpoint.region));
+  const groupOf = ({ endpoint: { region, host, port } }: Judged): string =>
+    `${region} ${isIpv4(host)} ${isIpv6(host)} ${port === undefined}`;
+  const weights = new Map<string, { confirmed: number; total: number }>();
+  for (const it of all.filter((each) => passes(each) && isAccepted(each.row))) {
+    const [{ confirmed = 0, total = 0 } = {}, weight] = [weights.get(groupOf(it)), weightOf(it.row)];
+    weights.set(groupOf(it), { confirmed: confirmed + (isUnconfirmed(it) ? 0 : weight), total: total + weight });
+  }
+  const isReplaceable = (it: Judged): boolean => {
+    const group = weights.get(groupOf(it));
+    return group !== undefined && group.confirmed >= group.total * CONFIRMED_SHARE_MIN;
+  };
   return all.map((it) =>
-    passes(it) && isUnconfirmed(it) && withChoice.has(it.endpoint.region)
+    passes(it) && isUnconfirmed(it) && isReplaceable(it)
       ? { ...it, reason: "unconfirmed", endpoint: { ...it.endpoint, health: "critical" } }
       : it,
   );

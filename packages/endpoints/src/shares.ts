@@ -60,7 +60,9 @@ export interface RegionShare {
 
 interface Tally extends SteeredRegion {
   readonly used: number;
+  /** With the demoted machines, which keep their seats. */
   readonly passing: number;
+  readonly demoted: number;
   readonly counted: number;
 }
 
@@ -70,7 +72,8 @@ export function sharesOf(regions: readonly SteeredRegion[], spills: boolean): Re
   const seated = seat(tallies, spills);
   const total = [...seated.values()].reduce((sum, { seats }) => sum + seats, 0);
   return tallies.map((tally) => {
-    const { region, passing, counted } = tally;
+    const { region, counted } = tally;
+    const passing = tally.passing - tally.demoted;
     const { seats, reason } = seated.get(tally) ?? { seats: 0, reason: whyUnseated(tally) };
     return { region, passing, counted, seats, share: seats === 0 ? 0 : seats / total, reason };
   });
@@ -88,7 +91,9 @@ function tallyOf(region: SteeredRegion): Tally {
   const hasUsed = region.machines.some(({ isUsed }) => isUsed);
   const used = region.machines.filter(({ isUsed, reason }) => isUsed || (hasUsed && reason === "unconfirmed"));
   const passing = addressesIn(used.filter(({ reason }) => reason === undefined || reason === "unconfirmed"));
-  return { used: used.length, passing, counted: addressesIn(region.machines.filter(isCounted)), ...region };
+  const isDemoted = ({ reason }: ListedMachine): boolean => reason === "unconfirmed";
+  const demoted = used.some(isDemoted) ? passing - addressesIn(used.filter(({ reason }) => reason === undefined)) : 0;
+  return { used: used.length, passing, demoted, counted: addressesIn(region.machines.filter(isCounted)), ...region };
 }
 
 /** A service that registers under a new id after each crash leaves failing rows with the address of a passing one. No capacity is lost by that. */

@@ -101,7 +101,7 @@ const OTHERS = {
   "refusing-agent":      ["problem", "refuses your credential", "Compare its clock and its authorities with yours", "guide/operate/security.md#who-may-call-the-api"],
   "revoked-agent":       ["problem", "runs after its revocation", "Stop its agent", "guide/operate/revoke.md"],
   "unheard-member":      ["problem", "is awaited, and has not been heard", WORKERS, "guide/operate/workers.md#removing-a-worker"],
-  "unconfirmed-worker":  ["problem", "cannot confirm a worker", "Check that worker's network and load", "guide/operate/workers.md#unconfirmed-workers"],
+  "unconfirmed-worker":  ["problem", "cannot confirm a worker", "Check the avoided worker's network and load", "guide/operate/workers.md#unconfirmed-workers"],
   "isolated-worker":     ["problem", "is cut off from its region", "Open the gossip port for UDP and TCP, and check the host's network", "guide/operate/workers.md#a-worker-that-is-cut-off-from-its-region"],
   "divided-cluster":     ["problem", "is divided", MEMBERS, "guide/operate/sizing.md#ports"],
   "differing-copies":    ["problem", "has other rows than a peer", "Find the odd copy with `patina verify CLUSTER`", "guide/use/data.md#checking-and-repairing-copies"],

@@ -27,6 +27,18 @@ function listOf(regions: readonly PlacedRegion[], question: Question, spills = f
 test.each<[string, MachineRow[], Question, string]>([
   ["yields to a confirmed machine of its region", [LATE, WELL], {}, "iad1 fra0"],
   ["keeps its traffic if it is the only one there", [LATE], {}, "iad0 fra0"],
+  ["yields to a quarter of the weight", [{ ...LATE, weight: 3 }, WELL], {}, "iad1 fra0"],
+  ["does not yield to a canary", [{ ...LATE, weight: 19 }, WELL], {}, "iad0 iad1 fra0"],
+  ["does not yield to a machine without a port", [LATE, { ...WELL, address: "iad" }], {}, "iad0 iad1 fra0"],
+  [
+    "does not yield to another kind of address",
+    [
+      { ...LATE, address: "10.0.0.1:80" },
+      { ...WELL, address: "[::1]:80" },
+    ],
+    {},
+    "iad0 iad1 fra0",
+  ],
   ["does not yield to a silent worker", [LATE, DOWN], {}, "iad0 fra0"],
   ["does not yield to a stopped machine", [LATE, { ...WELL, state: "stopped" }], {}, "iad0 fra0"],
   ["keeps a tag that no confirmed machine has", [{ ...LATE, tags: "primary" }, WELL], { tags: ["primary"] }, "iad0"],
@@ -41,6 +53,10 @@ test.each<[string, MachineRow[], Question, string]>([
   const { endpoints = [] } = listOf([region("iad", rows), region("fra", [WELL])], question);
   expect(endpoints.map(({ id }) => id).join(" ")).toBe(ids);
   expect(endpoints.filter(({ health }) => health !== "passing")).toEqual([]);
+});
+
+test("a demoted machine keeps its region's seat, but is not reported as passing", () => {
+  expect(listOf([region("iad", [LATE, WELL])], {}).regions).toMatchObject([{ passing: 1, counted: 2, seats: 2 }]);
 });
 
 test("demotion changes no region's share, empties no region's list, and adds no machine", () => {

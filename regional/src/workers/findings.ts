@@ -164,7 +164,7 @@ function watchUnconfirmed(daemon: HostAgent, vouching: Vouching): void {
     );
     return causes.length === 0
       ? undefined
-      : `traffic avoids ${named(causes.sort(), ", ")} wherever an app has other machines in this region. Check that worker's network and load`;
+      : `traffic avoids ${named(causes.sort(), ", ")} wherever an app has enough other machines in this region`;
   };
   daemon.watchFinding("unconfirmed-worker", text, UNCONFIRMED_AFTER_SECONDS);
 }

@@ -173,6 +173,7 @@ function workerState(
     hosts: workers.nodesOf(worker).map((node) => ({ node, state: workers.stateOf(node) })),
     drained: vouching.orderFor(worker) !== undefined || vouching.isAutoRemoved(worker),
     out: vouching.exclusionOf(worker) ?? (vouching.isRegionDrained ? "region-drained" : isDown ? "down" : null),
+    avoided: vouching.unconfirmed.get(worker),
     registrars: Object.fromEntries(
       vouching.registrarsOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
     ),

@@ -86,6 +86,7 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
     workers.map((state) => {
       const [{ worker, agent, out, machines, registrars }, hosts] = [state, hostsText(state)];
       const why = out ?? undefined;
+      const yes = state.avoided === undefined ? pc.green("yes") : pc.yellow(`avoided: ${state.avoided}`);
       const sources = Object.entries(registrars).map(([name, is]) =>
         is === "running" ? name : pc.red(`${name} (${is})`),
       );
@@ -93,7 +94,7 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
         region,
         worker,
         hosts === "" ? agent : `${agent} (${hosts})`,
-        why === undefined ? pc.green("yes") : pc.yellow(`no: ${why}`),
+        why === undefined ? yes : pc.yellow(`no: ${why}`),
         machines,
         sources.join(" "),
       ];

@@ -97,6 +97,7 @@ describe("one of three workers", { ...needsRealNetwork(), timeout: 300_000 }, ()
     expect([tagged, await srvAt(reader, "alone.patina.internal")]).toEqual([["1", "1", "1", "1"], "5"]);
     await untilSays(status, /traffic avoids iad-1 \(its changes are not arriving\)/);
     expect(await reader.client.request(`/v1/workers/${sick.name}`)).toMatchObject({ hosts: [{ state: "up" }] });
+    expect(await reader.client.request(`/v1/workers/${sick.name}`)).toMatchObject({ avoided: "late", out: null });
     expect(JSON.stringify(await reader.client.request("/v1/explain/web"))).toContain("cannot be confirmed");
   });
 

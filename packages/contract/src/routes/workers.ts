@@ -47,6 +47,10 @@ const workerFields = () => ({
     .enum([...bar().options, "region-drained", "down"])
     .nullable()
     .describe("Why its machines get no traffic."),
+  avoided: z
+    .string()
+    .optional()
+    .describe("Why its machines yield to others of the region: `late`, `returning` or `flapping`."),
   registrars: z
     .record(z.string(), z.enum(["running", "silent"]))
     .describe("The leases of its registrars and schedulers."),

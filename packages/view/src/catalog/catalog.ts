@@ -8,6 +8,7 @@
 import {
   type EndpointRules,
   type ListedMachine,
+  hasUnconfirmed,
   listMachines,
   type MachineRow,
   type RegionMachines,
@@ -110,18 +111,14 @@ export class Catalog {
   machines(app: string, region?: string, isAccepted?: (row: MachineRow) => boolean): readonly ListedMachine[] {
     const known = this.#apps.get(app);
     if (known === undefined) return [];
-    const list = (accepts?: (row: MachineRow) => boolean): ListedMachine[] => {
-      const parts = [...this.#regions].flatMap(([name, it]) =>
-        it.sizes.has(app) ? (partOf(name, it, app) ?? []) : [],
-      );
-      return listMachines(parts, this.#options.rules, region, accepts)
+    const isShared = region === undefined && isAccepted === undefined;
+    if (isShared && known.machines !== undefined) return known.machines;
+    const parts = [...this.#regions].flatMap(([name, it]) => (it.sizes.has(app) ? (partOf(name, it, app) ?? []) : []));
+    const list = (): ListedMachine[] =>
+      listMachines(parts, this.#options.rules, region, isAccepted)
         .filter((it) => this.#regions.has(it.region)) // The copy of a moved machine may name any region.
         .sort((a, b) => compare(a.region, b.region) || compare(a.id, b.id));
-    };
-    if (region !== undefined) return list(isAccepted);
-    known.machines ??= list();
-    const dependsOnCaller = isAccepted !== undefined && known.machines.some(({ reason }) => reason === "unconfirmed");
-    return dependsOnCaller ? list(isAccepted) : known.machines;
+    return isShared || (region === undefined && !hasUnconfirmed(parts)) ? (known.machines ??= list()) : list();
   }
 
   /** The address of a machine's worker. Undefined if it is the machine's own, or the region's agent is of an earlier release. */

@@ -8,6 +8,8 @@ import type { Unconfirmed } from "./out.js";
 const CONFIRMATION = {
   /** A worker is `late` once this copy may lack changes that the worker made this long ago. */
   behindMs: 8000,
+  /** It stays `late` until its lag is below this, so that a lag near the limit does not move traffic back and forth. */
+  caughtUpMs: 3000,
   /** This agent must also have seen the delay for this long, because its estimate of a new process's lag may be far too high. */
   seenLateMs: 5000,
   /** A worker is `flapping` if it drops out again within this time of a return, and until it has been steady for as long. */
@@ -95,12 +97,11 @@ export class Confirmation {
   }
 }
 
-/** A lag ends only when the peer is no longer late at all, so that a lag near the limit does not move traffic back and forth. */
 function noteLag(trouble: Trouble, { node, state, isLate }: Peer, reader: Reader, nowMs: number): void {
   trouble.lateSinceMs = isLate ? (trouble.lateSinceMs ?? nowMs) : undefined;
   const isSeen = nowMs - (trouble.lateSinceMs ?? Infinity) >= CONFIRMATION.seenLateMs;
-  trouble.isLagging =
-    isSeen && (trouble.isLagging === true || !reader.hasCaughtUpWith(node, nowMs - CONFIRMATION.behindMs));
+  const allowedMs = trouble.isLagging === true ? CONFIRMATION.caughtUpMs : CONFIRMATION.behindMs;
+  trouble.isLagging = isSeen && !reader.hasCaughtUpWith(node, nowMs - allowedMs);
   if (state === "dead") trouble.deadAtMs = nowMs;
   else if (trouble.deadAtMs !== undefined && reader.hasCaughtUpWith(node, trouble.deadAtMs))
     trouble.deadAtMs = undefined;

@@ -140,6 +140,10 @@ export class LargeCluster {
     return (this.#nodes[index] as Node).agent.freshness;
   }
 
+  hasCaughtUp(index: number, withNode: NodeId, untilMs: number): boolean {
+    return (this.#nodes[index] as Node).agent.hasCaughtUpWith(withNode, untilMs);
+  }
+
   /** Tells each member what its membership would. */
   declare(state: "alive" | "dead", concerns: (index: number, other: number) => boolean): void {
     for (const index of this.#nodes.keys())

@@ -18,6 +18,7 @@ import type { StorePort } from "../ports.js";
 import type { Effect } from "../protocol.js";
 import type { Delivery } from "../streams/delivery.js";
 import type { PeerStreams } from "../streams/peer-streams.js";
+import { LagReports } from "./lag-reports.js";
 import { Lapses } from "./lapses.js";
 import { FRESH, type Freshness, isNews, type LateMember, verdictOf } from "./verdict.js";
 import { Watermark } from "./watermark.js";
@@ -44,6 +45,7 @@ export class Marks {
   readonly #watermarks = new Map<NodeId, Watermark>();
   /** Members without a stream to this one that others call late. */
   readonly #told = new Map<NodeId, { readonly currentAtMs: number; readonly untilMs: number }>();
+  readonly #lagReports = new LagReports();
   /** Others have asked about these members, or called them late. They are asked in the next round. */
   readonly #doubted = new Set<NodeId>();
   /** The members that count, and those of them that this one keeps streams to, as of the last round. */
@@ -85,6 +87,7 @@ export class Marks {
     const hasStoodStill = nowMs - dueMs >= LATE_AFTER * this.#everyMs;
     this.#count();
     const { store, peers } = this.#parts;
+    this.#lagReports.keep((node) => this.#askable.has(node) && !this.freshness.late.has(node));
     const isDown = (node: NodeId): boolean => !peers.up().has(node) && store.members.roster().includes(node);
     this.lapses.keep(this.#askable, isDown, nowMs, nowMs - TOLD_FOR * this.#everyMs);
     for (const [node, watermark] of this.#watermarks) {
@@ -157,6 +160,10 @@ export class Marks {
     if (marks[0] !== undefined) this.lapses.hear(from, lapses, { ...marks[0], atMs: stamp }, this.#parts.store.held);
     // A stamp has lost its fraction of a millisecond.
     const askedMs = stamp === Math.floor(this.#roundMs) ? this.#roundMs : stamp;
+    const lags = marks.flatMap(({ origin, ageMs, isLate }) => (isLate ? [[originNode(origin), ageMs] as const] : []));
+    this.#lagReports.note(from, new Map(lags));
+    // The reporter is asked again in the next round, so that its report ends as soon as the lag does.
+    if (lags.some(([node]) => this.#parts.delivery.isRelayed && !this.#askable.has(node))) this.#doubted.add(from);
     for (const { origin, head, ageMs, isLate } of marks) {
       const [node, atMs] = [originNode(origin), askedMs - ageMs];
       if (isLate === true) this.#hearOfLate(node, atMs, nowMs);
@@ -178,14 +185,14 @@ export class Marks {
 
   /**
    * Whether this copy has been current with a member at least once since that member joined or returned, or else up to `untilMs`.
-   * In a large cluster, a member that this one never asks counts as caught up, unless others report that it was late at `untilMs`.
+   * In a large cluster, a member that this one never asks counts as caught up, unless several others have measured that it is further behind.
    */
   hasCaughtUpWith(node: NodeId, untilMs = -Infinity): boolean {
     const { delivery } = this.#parts;
     const currentAtMs = this.#watermarks.get(node)?.currentAtMs;
     if (currentAtMs !== undefined && currentAtMs >= untilMs) return true;
     const isUnasked = delivery.isRelayed && !delivery.keepsStreamTo(node);
-    return isUnasked && (this.#told.get(node)?.currentAtMs ?? Infinity) >= untilMs;
+    return isUnasked && !this.#lagReports.exceeds(node, this.#roundMs - untilMs);
   }
 
   /** A merge holds no version until it has ended, so its pieces show the progress. */

@@ -32,7 +32,7 @@ beforeEach(async () => {
   fleet.place("iad", "web", "i");
   fleet.place("syd", "web", "s");
   fleet.place("iad", "alone", "a");
-  router = fleet.addRouter();
+  router = fleet.addRouter({}, {}, () => ({ isStale: isRouterCutOff }));
   worker = fleet.addWorker("fra");
   for (const app of ["web", "alone"]) await fleet.seen(worker, app);
   await fleet.clock.run(1000);
@@ -81,6 +81,15 @@ test("a router that was cut off from everything holds that against no region, wh
   await after(30);
   fleet.refused.delete("router-1>syd-1");
   await after(6);
+  fleet.refused.clear();
+  isRouterCutOff = false;
+  expect(await after(3)).toEqual(LIVE);
+});
+
+test("a router that still heard the region beside it, but no other router, holds its cut against no region", async () => {
+  isRouterCutOff = true;
+  fleet.refused.add("router-1>iad-1");
+  await after(30);
   fleet.refused.clear();
   isRouterCutOff = false;
   expect(await after(3)).toEqual(LIVE);

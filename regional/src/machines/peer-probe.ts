@@ -1,14 +1,12 @@
 /**
  * Tells a closed gossip port from a broken network. While a worker takes its region from a router because it hears few of its peers, it
- * tries to connect to their HTTP ports. If any host answers, the worker's proxies can probably reach the region's machines too.
+ * tries to connect to their HTTP ports. If any accepts the connection, the worker's proxies can probably reach the region's machines too.
  */
 import type { Daemon } from "@patina/daemon";
 import { whyUnreachable } from "@patina/system";
 
 /** The peers that are tried at once. The next round begins with the last one that answered, or else with the next ones. */
 const PEERS_MAX = 8;
-/** A peer that refuses the connection has been reached as well. */
-const REFUSED = "ECONNREFUSED";
 
 export class PeerProbe {
   readonly #daemon: Pick<Daemon, "members" | "nodeId">;
@@ -50,7 +48,8 @@ export class PeerProbe {
     const tries = round.map(async ({ meta }, at) => {
       const { hostname, port, protocol } = new URL(meta.api);
       const failure = await whyUnreachable(`${hostname}:${port || (protocol === "https:" ? "443" : "80")}`);
-      if (failure !== undefined && !failure.includes(REFUSED)) throw new Error(failure);
+      // A refusal does not count, because a firewall in between gives one too.
+      if (failure !== undefined) throw new Error(failure);
       return at;
     });
     const answered = await Promise.any(tries).catch(() => undefined);

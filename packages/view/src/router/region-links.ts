@@ -157,12 +157,13 @@ export class RegionLinks {
     this.unheard = { all: silentFor(Math.min(overdueMs, staleMs)), overdue: silentFor(overdueMs) };
   }
 
-  /** No router has had the region's heartbeat lately, although this one has been in steady contact with another region. */
+  /** No router has had the region's heartbeat lately, although this one hears the other routers and has been in steady contact with another region. */
   #isSilentForAll(region: string): boolean {
     const { clock, config, linkConfig, map } = this.#options;
-    const { ageMs } = gradeOf(map().regions.get(region), clock.now(), config);
+    const { regions, isStale = false } = map();
+    const { ageMs } = gradeOf(regions.get(region), clock.now(), config);
     const isConnected = [...this.#linked.values()].some(({ link }) => link.heardForMs >= linkConfig.lostAfterMs);
-    return isConnected && ageMs >= linkConfig.lostAfterMs;
+    return isConnected && !isStale && ageMs >= linkConfig.lostAfterMs;
   }
 
   #noteDoubts(doubts: string): void {

@@ -90,9 +90,13 @@ export function callerList(known: Known, question: Question, at: Viewpoint): Cal
   const { tags = [], nearest } = question;
   const named = namedIn(question);
   // With a tag, all regions are judged together, or a silent former primary would be its own region's last resort.
-  const judging = { rules: at.rules, among: tags.length === 0 ? named : undefined, seed: nearest?.seed };
-  const deciding = hasUnconfirmed(known.placement.regions) ? tags : undefined;
-  const judged = candidatesOf(known.placement.regions, { ...judging, tags: deciding });
+  const judged = candidatesOf(known.placement.regions, {
+    rules: at.rules,
+    among: tags.length === 0 ? named : undefined,
+    // Tags matter only for demotion. Without them, callers with different tags share one judgement of a large app.
+    tags: hasUnconfirmed(known.placement.regions) ? tags : undefined,
+    seed: nearest?.seed,
+  });
   const regions = withShares(inOrder(known.placement, judged, question, at), question, at.rules);
   const isPlain = regions.filter(({ seats }) => seats > 0).length <= 1 && regions.every(weighsTheSame);
   const endpoints = nearest === undefined ? byRank(regions, isPlain, question) : nearestUsed(regions, nearest);

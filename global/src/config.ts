@@ -14,6 +14,12 @@ export const globalConfigSchema = agentConfigSchema.omit({ schema: true }).exten
         .describe(
           "A directory with each region's `ca.crt` as `REGION.crt`. Reloaded when it changes. Without it, no region may publish; in plaintext mode, all may.",
         ),
+      existing_regions: z
+        .record(z.string().min(1), z.array(z.url({ protocol: /^https?$/ })).min(1))
+        .default({})
+        .describe(
+          'Regions that ran standalone before the fleet had routers, each with the URLs of some workers, as in `{ iad = ["https://iad-1.internal:8080"] }`. The router introduces itself to those workers, and calls no app absent until the region has published.',
+        ),
     })
     .prefault({})
     .describe("The regions that may publish."),

@@ -12,7 +12,7 @@ import { Borders } from "./index/borders.js";
 import { featureContext } from "./feature-context.js";
 import * as features from "./features.js";
 import { Doubts } from "./regions/doubts.js";
-import { introduceRouters } from "./regions/introductions.js";
+import { introduceRouters, introduceToExistingRegions } from "./regions/introductions.js";
 import { logContacts, recordRegionOutages } from "./regions/outages.js";
 import { Resolving } from "./placement/resolving.js";
 import { Reloads } from "./index/reloads.js";
@@ -61,9 +61,15 @@ export class GlobalTier {
       quarantined: () => rib.quarantine.size,
     });
     const reloads = (this.#reloads = new Reloads(rib));
-    const authorities = config.borders.authorities;
+    const { authorities, existing_regions: existing } = config.borders;
     const isRevoked = (id: string): boolean => daemon.access.revocations.has(id);
-    const borders = await Borders.open({ authorities, isInsecure: config.gossip.insecure, isRevoked, log });
+    const borders = await Borders.open({
+      authorities,
+      existing: Object.keys(existing),
+      isInsecure: config.gossip.insecure,
+      isRevoked,
+      log,
+    });
     this.#closing.add(() => borders.close());
     watchLeftOut(daemon, { rib, borders, files });
     const { keep, address_column: addressColumn, only, spill: spills } = config.endpoints;
@@ -114,6 +120,10 @@ export class GlobalTier {
     });
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => reloads.close());
+    introduceToExistingRegions(daemon, existing, {
+      mayPublish: (region) => borders.mayPublish(region),
+      hasPublished: (region) => rib.regions.has(region),
+    });
   }
 }
 

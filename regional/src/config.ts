@@ -26,6 +26,12 @@ export const regionalConfigSchema = agentConfigSchema.extend({
         .describe(
           "The URLs of global agents. The agent learns further ones from these. Without any, the region publishes nothing.",
         ),
+      standalone: z
+        .boolean()
+        .default(false)
+        .describe(
+          "States that this region is the whole fleet and has no routers, so that an app which does not run here is absent. It stops applying once the worker knows a router.",
+        ),
     })
     .prefault({})
     .describe("The global tier."),

@@ -20,9 +20,15 @@ await runProgram({
   argv: process.argv.slice(2),
   start: async (configPath, onFatal) => {
     const config = loadConfig(configPath, process.env, regionalConfigSchema);
-    const routers = new Routers(config.global.apis);
+    const routers = new Routers(config.global.apis, config.global.standalone);
     const globalApis = (): string[] => routers.inOrder(config.cluster.name);
-    const tier = { role: "regional", schemaSql: builtInSchema(config.machine_owners), globalApis } as const;
+    const isStandalone = (): boolean => routers.isStandalone;
+    const tier = {
+      role: "regional",
+      schemaSql: builtInSchema(config.machine_owners),
+      globalApis,
+      isStandalone,
+    } as const;
     const { NOTIFY_SOCKET: notifySocket } = process.env;
     const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });
     const finder = new RegionFinder(daemon, routers);

@@ -47,6 +47,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
     staleMs: () => staleMsOf(daemon),
     view,
     source,
+    isWholeFleet: () => routers.isWholeFleet,
     rules,
     onFailure,
   });
@@ -67,7 +68,12 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
     return { ...placement, ...(waited.waited === true ? { hasWaited: true } : {}) };
   });
   const endpoints = addEndpointsRoute(app, { view, rules, ownRegion: cluster.name, seed: daemon.nodeId });
-  const placements = directPlacement(finder, worker.parts);
+  const placements = directPlacement(finder, {
+    onChanged: (listener) => {
+      worker.parts.onChanged(listener);
+      routers.onWholeFleetChanged(() => listener(undefined));
+    },
+  });
   const direct: DirectRoute = (url, request) => endpoints(url, request) ?? placements(url, request);
   serve(app, API.watchApp, async (c) => {
     if (c.req.query("everywhere") === "true") return streamWatch(c, watches, c.req.param("app"));

@@ -15,6 +15,8 @@ const LISTED_MAX = 5;
 export interface BordersOptions {
   /** The directory with the regions' authorities. */
   readonly authorities: string | undefined;
+  /** The names in `borders.existing_regions`. In plaintext mode, nothing else tells the router to wait for them. */
+  readonly existing?: readonly string[];
   /** Members use plaintext here, so borders need no certificates either. */
   readonly isInsecure: boolean;
   readonly isRevoked: (id: string) => boolean;
@@ -60,7 +62,7 @@ export class Borders {
 
   /** The regions that may publish. */
   get regions(): readonly string[] {
-    return [...this.#authorities.keys()];
+    return this.#isOpen ? (this.#options.existing ?? []) : [...this.#authorities.keys()];
   }
 
   /** What is wrong with the authorities, in words; undefined if nothing is. */

@@ -1,16 +1,18 @@
 /**
  * Names the running routers to regions whose heartbeats are overdue. A region that was down while its routers were replaced, or that has lost
- * their addresses with its disks, has no other way to find them.
+ * their addresses with its disks, has no other way to find them. Neither has a standalone region when the fleet gets its first routers.
  */
 import { PatinaClient } from "@patina/api";
 import { messageOf, Rng } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { defaultRouterConfig, gradeOf, type RegionState } from "@patina/placement";
-import { newSeed, systemNow } from "@patina/system";
+import { everySeconds, newSeed, systemNow } from "@patina/system";
 
 const EVERY_MS = 5000;
 const TIMEOUT_MS = 2000;
+/** How many workers of a standalone region one round calls. The others learn from their peers. */
+const WORKERS_CALLED_MAX = 16;
 
 /**
  * Runs until the agent stops. Each round tells one agent of each silent region; its peers learn from that agent.
@@ -29,14 +31,9 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
     if (afterMs < Infinity) timer = setTimeout(round, afterMs + 1);
   };
   const round = (): void => {
-    const running = daemon.members().filter(({ state }) => state === "alive");
-    const body = { global: [daemon.apiUrl, ...running.map(({ meta }) => meta.api)] };
     for (const state of regions()) {
       const api = gradeOf(state, systemNow(), defaultRouterConfig).grade === "fresh" ? undefined : rng.pick(state.apis);
-      if (api === undefined) continue;
-      new PatinaClient(api, { timeoutMs: TIMEOUT_MS })
-        .call(API.introduceRouters, { body })
-        .catch((thrown: unknown) => daemon.log.debug({ api, reason: messageOf(thrown) }, "cannot name the routers"));
+      if (api !== undefined) introduceTo(daemon, api, "debug");
     }
     notBeforeMs = systemNow().monotonicMs + EVERY_MS;
     plan();
@@ -46,4 +43,35 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
     plan();
   });
   return plan;
+}
+
+/** Calls the workers of `borders.existing_regions` now, and in every later round until their region has published. */
+export function introduceToExistingRegions(
+  daemon: Daemon,
+  workersByRegion: Readonly<Record<string, readonly string[]>>,
+  { mayPublish, hasPublished }: Record<"mayPublish" | "hasPublished", (region: string) => boolean>,
+): void {
+  const regions = Object.entries(workersByRegion);
+  if (regions.length === 0) return;
+  for (const [region] of regions.filter(([name]) => !mayPublish(name)))
+    daemon.log.warn({ region }, "borders.existing_regions names a region whose CA is not in borders.authorities");
+  const rng = new Rng(newSeed());
+  const round = (): void => {
+    for (const [region, apis] of regions) {
+      if (hasPublished(region) || !mayPublish(region)) continue;
+      for (const api of rng.shuffle(apis).slice(0, WORKERS_CALLED_MAX)) introduceTo(daemon, api, "warn");
+    }
+  };
+  round();
+  daemon.onStop(everySeconds(EVERY_MS / 1000, round));
+}
+
+function introduceTo(daemon: Daemon, api: string, failureLevel: "debug" | "warn"): void {
+  const running = daemon.members().filter(({ state }) => state === "alive");
+  const body = { global: [daemon.apiUrl, ...running.map(({ meta }) => meta.api)] };
+  new PatinaClient(api, { timeoutMs: TIMEOUT_MS })
+    .call(API.introduceRouters, { body })
+    .catch((thrown: unknown) =>
+      daemon.log[failureLevel]({ api, reason: messageOf(thrown) }, "cannot introduce the routers to a worker"),
+    );
 }

@@ -63,6 +63,8 @@ export interface FleetPort {
   readonly role: "regional" | "global";
   /** The APIs of the global agents that this agent publishes to; empty at a global agent. */
   readonly globalApis: () => readonly string[];
+  /** Whether this worker has `global.standalone`, and knows of no router. */
+  readonly isStandalone?: (() => boolean) | undefined;
   /** Undefined without a checkpoint store. */
   readonly store?: CheckpointStorePort | undefined;
 }

@@ -10,6 +10,8 @@ export interface RouterList {
   readonly learned: readonly string[];
   /** The addresses that gave no answer when all were last asked. */
   readonly silent: readonly string[];
+  /** Whether plain HTTP addresses may be learned. By default they may only if a configured address uses plain HTTP. */
+  readonly allowsHttp?: boolean;
 }
 
 /** The running members of the global tier, by the address that has named them. */
@@ -32,16 +34,16 @@ export function afterAnswers(list: RouterList, answers: RouterAnswers): RouterLi
   const named = (apis: readonly string[]): string[] => apis.flatMap((api) => answers.get(api) ?? []).toSorted();
   // An address that answers stays, even if others call it dead: they may be cut off from it.
   const running = [...named(configured), ...named(learned), ...learned.filter((api) => answers.has(api))];
-  return withRouters({ configured, learned: [], silent }, running);
+  return withRouters({ ...list, learned: [], silent }, running);
 }
 
 /** Adds addresses, which displace the known ones beyond the limit. A worker that is configured for HTTPS learns no plain HTTP. */
-export function withRouters({ configured, learned, silent }: RouterList, heard: readonly string[]): RouterList {
-  const allowsHttp = configured.some((api) => api.startsWith("http:"));
+export function withRouters(list: RouterList, heard: readonly string[]): RouterList {
+  const { configured, learned, silent, allowsHttp = configured.some((api) => api.startsWith("http:")) } = list;
   const usable = heard.flatMap((api) => usableApi(api) ?? []).filter((api) => allowsHttp || api.startsWith("https:"));
   const others = [...new Set([...usable, ...learned])].filter(
     (api) => !configured.some((own) => usableApi(own) === api),
   );
   const kept = others.slice(0, LEARNED_ROUTERS_MAX).toSorted();
-  return { configured, learned: kept, silent: silent.filter((api) => configured.includes(api) || kept.includes(api)) };
+  return { ...list, learned: kept, silent: silent.filter((api) => configured.includes(api) || kept.includes(api)) };
 }

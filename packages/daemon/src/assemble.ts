@@ -47,6 +47,7 @@ export interface Tier {
   readonly schemaSql: string;
   /** The global agents that a regional one publishes to. */
   readonly globalApis?: () => readonly string[];
+  readonly isStandalone?: () => boolean;
   /** Tables that only the tier's own routes may write, because their rows are computed. */
   readonly derivedTables?: readonly string[];
 }
@@ -155,7 +156,12 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     access,
     events: openEvents({ config, dataDir, driver, log }, atStart.restored),
     listeners,
-    fleet: { role: tier.role, globalApis: tier.globalApis ?? (() => []), store: agentStore },
+    fleet: {
+      role: tier.role,
+      globalApis: tier.globalApis ?? (() => []),
+      isStandalone: tier.isStandalone,
+      store: agentStore,
+    },
     derivedTables: tier.derivedTables ?? [],
     notifies: options.notifySocket !== undefined,
     time,

@@ -119,7 +119,7 @@ export class BorderDriver {
     const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.store.cluster.name).length > 0;
     this.#daemon.watchFinding("schema-without-apps", () => (hasRouters() ? this.#view.schemaFault : undefined));
     this.#daemon.watchFinding("unpublished-tables", () =>
-      hasRouters() ? this.#view.unpublishedTables(addressColumn) : undefined,
+      hasRouters() || this.#routers.isStandalone ? this.#view.unpublishedTables(addressColumn) : undefined,
     );
     this.#daemon.onEvent((event) => {
       if (mayChangeRole(event)) this.#step({ kind: "region-changed" });

@@ -40,7 +40,9 @@ export interface PlacementFinderOptions {
   /** See `OwnRegion.staleMs`. */
   readonly staleMs: () => number;
   readonly view: View;
-  readonly source: Pick<WorkerSource, "link" | "own" | "ownStanding">;
+  readonly source: Pick<WorkerSource, "link" | "own" | "ownStanding" | "whyNoRouter">;
+  /** See `OwnRegion.isWholeFleet`. */
+  readonly isWholeFleet: () => boolean;
   readonly rules: EndpointRules;
   /** No router has answered. */
   readonly onFailure: () => void;
@@ -63,20 +65,21 @@ export class PlacementFinder {
     return source.ownStanding(source.link.failure === undefined);
   }
 
-  /** What `find` answers from this region alone, if that holds until the app changes or `isCurrent` ends. */
+  /** What `find` answers from this region alone, if that holds until the app or `isWholeFleet` changes, or `isCurrent` ends. */
   lastingHere(app: string): Placement | undefined {
-    const { region, parts } = this.#options;
+    const { region, parts, isWholeFleet } = this.#options;
     const { part } = parts.replyOf(app);
     const here = part && placedHere(region, part, 0);
     // The notes of moves change with time.
     if (here?.ageMs !== 0 || here.moves !== undefined) return undefined;
-    const own = this.#placement(app, [here], { complete: false, missing: [] });
+    const own = this.#placement(app, [here], { complete: isWholeFleet(), missing: [] });
     return own.endpoints?.some(({ health }) => health === "passing") === true ? own : undefined;
   }
 
   async find({ app, isEverywhere, query }: PlacementRequest): Promise<Placement> {
     const { region, source, staleMs, view } = this.#options;
     const { link } = source;
+    if (this.#options.isWholeFleet()) return this.#inOnlyRegion(app, optionsOf(query));
     if (staleMs() > 0 && this.#follow(app, "own")?.isPending === true) await settled(view, app, "own");
     const placed = isEverywhere ? undefined : this.#here(app);
     // A router may reach an agent of this region that has what this one lacks.
@@ -98,6 +101,31 @@ export class PlacementFinder {
     if (regions.length === 0) return answer;
     const { endpoints: _beforeAmending, ...rest } = answer;
     return { ...rest, ...this.#placement(app, regions, answer, options) };
+  }
+
+  /** In a standalone fleet, the own region's answer is the whole answer. It names the same gaps as a router would. */
+  #inOnlyRegion(app: string, options: ResolveOptions): Placement {
+    const { region, source } = this.#options;
+    const { here, failure } = source.own(app, "rows");
+    const named = options.regions ?? [region];
+    const missing = named.filter((it) => it !== region).map((it) => ({ region: it, reason: "unknown region" }));
+    const regions: PlacedRegion[] = [];
+    if (failure !== undefined) missing.push({ region, reason: failure });
+    if (here !== undefined) {
+      if (!named.includes(region))
+        missing.push({ region, reason: "has the app, but is not among the regions asked for" });
+      else if (accepts(options, here)) regions.push(here);
+      else missing.push({ region, reason: "its machines are older than the request allows" });
+    }
+    // The route removes `wait` from the query once the write has arrived.
+    const lacksWrite = options.wait !== undefined;
+    const placement = this.#placement(
+      app,
+      regions,
+      { complete: missing.length === 0 && !lacksWrite, missing },
+      options,
+    );
+    return lacksWrite ? { ...placement, hasWaited: false } : placement;
   }
 
   /** What a stale worker has borrowed is an answer from memory, with the age of its way. */
@@ -226,7 +254,7 @@ export class PlacementFinder {
     } catch (thrown) {
       if (asAppError(thrown).code === "bad-request") throw thrown;
       onFailure();
-      return { reason: reasons.join("; ") || "no global agent is configured" };
+      return { reason: reasons.join("; ") || source.whyNoRouter };
     }
   }
 }

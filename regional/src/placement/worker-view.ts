@@ -83,7 +83,11 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     onUpdate: watchView(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
   source.link.onStanding(() => (source.link.failure === undefined ? undefined : routers.noteFailure()));
-  daemon.watchFinding("unreachable-routers", () => linkFault(source.link), FAILING_SECONDS);
+  daemon.watchFinding(
+    "unreachable-routers",
+    () => (routers.isStandalone ? undefined : linkFault(source.link)),
+    FAILING_SECONDS,
+  );
   daemon.watchFinding("oversized-apps", () => parts.fault);
   watchIsolation(options, source, probe);
   const view: View = new View({ clock, config: viewConfig, source });
@@ -170,13 +174,19 @@ function watchFeedOf(parts: RegionParts, { borrowed }: WorkerSource, generation:
   return feed;
 }
 
-function ownRegion({ daemon, detail, workers }: WorkerViewOptions, parts: RegionParts, probe: PeerProbe): OwnRegion {
+function ownRegion(
+  { daemon, detail, workers, routers }: WorkerViewOptions,
+  parts: RegionParts,
+  probe: PeerProbe,
+): OwnRegion {
   const listeners = new Set<(name: string) => void>();
   const names = new OwnNames(daemon, detail, parts, (name) => listeners.forEach((listener) => listener(name)));
   const writes = new OwnWrites(daemon);
   return {
     name: daemon.store.cluster.name,
     worker: daemon.store.owners.self.worker,
+    isStandalone: () => routers.isStandalone,
+    isWholeFleet: () => routers.isWholeFleet,
     hasWritten: (app, id) => writes.has(app, id),
     replyOf: (app) => parts.replyOf(app),
     spellingsOf: (lower) => names.spellingsOf(lower),
@@ -187,6 +197,7 @@ function ownRegion({ daemon, detail, workers }: WorkerViewOptions, parts: Region
     cutOffSinceMs: () => workers.cutOffSinceMs,
     onChanged: (listener) => {
       workers.onCutOff(() => listener(undefined));
+      routers.onWholeFleetChanged(() => listener(undefined));
       probe.onChanged(() => listener(undefined));
       daemon.onEvent((event) => {
         if (event.kind === "freshness" && event.freshness.staleSinceMs !== event.before.staleSinceMs)

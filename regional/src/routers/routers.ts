@@ -1,6 +1,7 @@
 /**
  * Follows the members of the global tier, so that all of them can be replaced without a change of `global.apis`. A worker asks
  * the routers that it knows, or its peers while none of these answers, and keeps the list for its next start.
+ * A standalone worker learns its first routers in the same ways.
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -11,6 +12,7 @@ import type { Daemon } from "@patina/daemon";
 import { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/border";
 import { BackgroundFile, everySecondsAlone, newSeed, readJsonFile, systemNow } from "@patina/system";
 import { z } from "zod";
+import { checkStandalone, type StandaloneCheckOptions } from "./standalone.js";
 
 /** The least pause between two rounds of questions. */
 const PAUSE_MIN_SECONDS = 5;
@@ -28,17 +30,41 @@ const keptList = z.object({
   silent: z.array(z.string()),
 });
 
-type Agent = Pick<Daemon, "log" | "members" | "onStop"> & { readonly config: { readonly node_dir: string } };
+type Agent = StandaloneCheckOptions["agent"] &
+  Pick<Daemon, "apiUrl" | "log"> & { readonly config: { readonly node_dir: string } };
 
 export class Routers {
   readonly #listeners: (() => void)[] = [];
   readonly #stopped = new AbortController();
   readonly #rng = new Rng(newSeed());
+  readonly #wholeFleetListeners: (() => void)[] = [];
+  readonly #saysStandalone: boolean;
+  #isWholeFleet = false;
   #list: RouterList;
   #nextRoundMs = -Infinity;
 
-  constructor(configured: readonly string[]) {
+  constructor(configured: readonly string[], saysStandalone = false) {
     this.#list = { configured, learned: [], silent: [] };
+    this.#saysStandalone = saysStandalone;
+  }
+
+  /** The configuration says that the fleet has no routers, and this worker knows of none. */
+  get isStandalone(): boolean {
+    return this.#saysStandalone && this.#list.configured.length + this.#list.learned.length === 0;
+  }
+
+  /** The worker is standalone, its copy is current, and its peers know no router either. Only then may it call an app absent. */
+  get isWholeFleet(): boolean {
+    return this.#isWholeFleet;
+  }
+
+  onWholeFleetChanged(listener: () => void): void {
+    this.#wholeFleetListeners.push(listener);
+  }
+
+  /** A region with neither `global.apis` nor `global.standalone` may be a plain replicated database, and joins no fleet. */
+  get #learnsRouters(): boolean {
+    return this.#saysStandalone || this.#list.configured.length > 0;
   }
 
   /** The best one first. Callers with the same key get the same order. */
@@ -55,21 +81,25 @@ export class Routers {
     this.#nextRoundMs = -Infinity;
   }
 
-  /** A router has named these. They count only while no known router answers, and a region without `global.apis` stays on its own. */
+  /** A router has named these. They count only while no known router answers. */
   onIntroduced(apis: readonly string[]): void {
     const { configured, learned, silent } = this.#list;
     this.noteFailure();
-    if (configured.length > 0 && [...configured, ...learned].every((api) => silent.includes(api)))
+    if (this.#learnsRouters && [...configured, ...learned].every((api) => silent.includes(api)))
       this.#use(withRouters(this.#list, apis));
   }
 
-  /** Follows until the agent stops. A region without `global.apis` stays on its own. */
+  /** Follows until the agent stops. */
   start(agent: Agent): void {
-    if (this.#list.configured.length === 0) return;
+    if (!this.#learnsRouters) return;
     const path = join(agent.config.node_dir, "routers.json");
     const kept = readKept(path);
-    // An operator who changes the configuration may mean another global tier.
-    if (kept !== undefined && isDeepStrictEqual(kept.configured, this.#list.configured)) {
+    if (this.#list.configured.length === 0) {
+      // Installing an old host file again must not make the worker forget that its fleet has routers.
+      const known = kept === undefined ? [] : [...kept.configured, ...kept.learned];
+      this.#use(withRouters({ ...this.#list, allowsHttp: agent.apiUrl.startsWith("http:") }, known));
+    } else if (kept !== undefined && isDeepStrictEqual(kept.configured, this.#list.configured)) {
+      // An operator who changes the configured routers may mean another global tier.
       this.#use(withRouters({ ...kept, learned: [] }, kept.learned));
     }
     const file = new BackgroundFile(path, (err) => {
@@ -80,17 +110,45 @@ export class Routers {
       agent.log.info(this.#list, "the known global agents have changed");
       file.write(JSON.stringify(this.#list));
     });
+    if (kept === undefined && !this.isStandalone) file.write(JSON.stringify(this.#list));
+    if (this.#saysStandalone) this.#checkStandalone(agent);
     agent.onStop(async () => {
       this.#stopped.abort();
       await file.settled();
     });
     const follow = async (): Promise<void> => {
-      if (systemNow().monotonicMs >= this.#nextRoundMs) await this.#round(agent);
+      if (!this.isStandalone && systemNow().monotonicMs >= this.#nextRoundMs) await this.#round(agent);
     };
     void follow().then(() => {
       if (this.#stopped.signal.aborted) return;
       this.#stopped.signal.addEventListener("abort", everySecondsAlone(PAUSE_MIN_SECONDS, follow));
     });
+  }
+
+  #checkStandalone(agent: Agent): void {
+    let hasWarned = false;
+    const warn = (): void => {
+      if (this.isStandalone || hasWarned) return;
+      hasWarned = true;
+      agent.log.warn(
+        { routers: this.inOrder("") },
+        "global.standalone no longer applies, because the fleet has routers. Install a new host file, or replace that key with global.apis",
+      );
+    };
+    warn();
+    this.onChanged(warn);
+    checkStandalone({
+      agent,
+      isStandalone: () => this.isStandalone && !this.#stopped.signal.aborted,
+      learnFrom: async (api) => this.#learnFrom(api),
+      onResult: (isConfirmed) => this.#setWholeFleet(isConfirmed && this.isStandalone),
+    });
+  }
+
+  #setWholeFleet(isWholeFleet: boolean): void {
+    if (this.#stopped.signal.aborted || isWholeFleet === this.#isWholeFleet) return;
+    this.#isWholeFleet = isWholeFleet;
+    for (const listener of this.#wholeFleetListeners) listener();
   }
 
   async #round(agent: Agent): Promise<void> {
@@ -104,8 +162,14 @@ export class Routers {
       return;
     }
     const peer = this.#rng.pick(peers);
-    const heard = peer && (await this.#ask(peer.meta.api, API.getFleet, fleetDocument));
+    if (peer !== undefined) await this.#learnFrom(peer.meta.api);
+  }
+
+  /** Returns whether the peer has answered. */
+  async #learnFrom(peerApi: string): Promise<boolean> {
+    const heard = await this.#ask(peerApi, API.getFleet, fleetDocument);
     if (heard !== undefined) this.#use(withRouters(this.#list, heard.global));
+    return heard !== undefined;
   }
 
   async #askRouters(): Promise<RouterAnswers> {
@@ -134,6 +198,7 @@ export class Routers {
   #use(list: RouterList): void {
     if (this.#stopped.signal.aborted || isDeepStrictEqual(list, this.#list)) return;
     this.#list = list;
+    if (!this.isStandalone) this.#setWholeFleet(false);
     for (const listener of this.#listeners) listener();
   }
 }

@@ -20,12 +20,13 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
   });
 
   serve(app, API.getFleet, async () => {
-    const { role, globalApis, store } = agent.fleet;
+    const { role, globalApis, isStandalone, store } = agent.fleet;
     const used = { checkpoints: store?.location.store ?? null, checkpoint_keys: (await store?.keyIds()) ?? [] };
     const gone = agent.members().filter(({ state }) => state === "dead" || state === "left");
     // The cluster waits for these members until they are evicted.
     const down = gone.map(({ nodeId }) => nodeId).filter((node) => agent.eviction(node) !== undefined);
-    return { cluster: agent.cluster.name, role, global: globalApis(), ...used, down };
+    const standalone = isStandalone?.() === true ? { standalone: true } : {};
+    return { cluster: agent.cluster.name, role, global: globalApis(), ...standalone, ...used, down };
   });
 
   serve(app, API.stepStoreMove, async (c) => {

@@ -92,6 +92,10 @@ export const clusterRoutes = declare({
         cluster: z.string(),
         role: z.enum(["regional", "global"]),
         global: strings(),
+        standalone: z
+          .boolean()
+          .optional()
+          .describe("True if this worker's region is the whole fleet, without routers."),
         checkpoints: z.string().nullable(),
         checkpoint_keys: strings().optional().describe("The ids of the keys in its key file for that store."),
         down: strings().describe("Members that are gone, and not evicted."),

@@ -4,6 +4,10 @@ import type { AppReply, RegionPart } from "../wire/messages.js";
 
 export interface OwnRegion {
   readonly name: string;
+  /** The operator has stated that the fleet has no routers, and the worker knows of none. */
+  readonly isStandalone?: () => boolean;
+  /** The worker has confirmed that statement with its peers, so no other region exists. */
+  readonly isWholeFleet?: () => boolean;
   /** The name that this host's machines have in their rows. */
   readonly worker?: string;
   replyOf(app: string): AppReply<RegionPart>;

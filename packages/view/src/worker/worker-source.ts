@@ -1,6 +1,6 @@
 /**
  * Fills a worker's view: its own region from its own rows unless those are stale, and all others through a router. Without a router,
- * followed apps stay as last known, and no other app counts as absent.
+ * followed apps stay as last known, and no other app counts as absent, unless the region is the whole fleet.
  */
 import { type EndpointRules, withTrustedCopies } from "@patina/endpoints";
 import {
@@ -59,8 +59,8 @@ export interface Own {
   readonly liveAge?: Composed["ageMs"] | undefined;
 }
 
-/** For a question about the own region alone, which lacks nothing without the others. */
-const UNASKED: Far = { regions: [], missing: [], isWhole: true, expiresAtMs: Infinity };
+/** Nothing is missing if the question is only about the own region, or if the fleet has no other region. */
+const NO_OTHERS: Far = { regions: [], missing: [], isWhole: true, expiresAtMs: Infinity };
 
 /** Stands for the regions that a worker cannot name. */
 export const ALL_OTHERS = "(all others)";
@@ -119,6 +119,13 @@ export class WorkerSource implements ViewSource {
     return hearsRouter && clock.monotonicMs() >= this.#lostAtMs ? { contact: "lost" } : {};
   }
 
+  /** Why a worker that knows no router cannot speak for other regions. */
+  get whyNoRouter(): string {
+    return this.#options.own.isStandalone?.() === true
+      ? "this worker has not yet confirmed with its peers that the fleet still has no routers"
+      : "no global agent is configured";
+  }
+
   get #lostAtMs(): number {
     const { own, linkConfig } = this.#options;
     return (own.cutOffSinceMs?.() ?? Infinity) + linkConfig.lostAfterMs;
@@ -168,7 +175,7 @@ export class WorkerSource implements ViewSource {
   compose(app: string, need: Need): Composed {
     const { clock, own } = this.#options;
     const [held, nowMs] = [need === "own" ? undefined : this.link.mirror.get(app), clock.monotonicMs()];
-    const far = need === "own" ? UNASKED : this.#far(held, need, nowMs);
+    const far = need === "own" ? NO_OTHERS : this.#far(held, need, nowMs);
     const { here, failure, isPending = false, liveAge } = this.own(app, need);
     const lostAtMs = far.liveAge === undefined ? Infinity : this.#lostAtMs;
     const verdict = this.ownStanding(far.liveAge !== undefined);
@@ -213,15 +220,16 @@ export class WorkerSource implements ViewSource {
   }
 
   #far(held: Readonly<Held<FleetPart>> | undefined, need: Need, nowMs: number): Far {
-    const { keepMs, routers, viewConfig } = this.#options;
+    const { keepMs, own, routers, viewConfig } = this.#options;
     const { mirror } = this.link;
     const without = (reason: string): Far => ({
       regions: [],
       missing: [{ region: ALL_OTHERS, reason }],
       expiresAtMs: Infinity,
     });
+    if (own.isWholeFleet?.() === true) return NO_OTHERS;
     if (held === undefined || routers().length === 0)
-      return { ...without("no global agent is configured"), hasLastWord: routers().length === 0 };
+      return { ...without(this.whyNoRouter), hasLastWord: routers().length === 0 };
     const reason = this.link.whyStale(held, nowMs);
     const rowsUntilMs =
       need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, 2 * viewConfig.firstWordMs) : -Infinity;

@@ -1,9 +1,9 @@
-/** One Debian host that boots a real systemd under systemd-nspawn, with this checkout installed as `patina`. */
+/** One Debian host that boots a real systemd under systemd-nspawn. */
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { machine } from "node:os";
 import { dirname, join } from "node:path";
-import { type CommandResult, outputOf, type Started, startProgram } from "../processes/commands.js";
+import { type CommandResult, outputOf, runCommand, type Started, startProgram } from "../processes/commands.js";
 import { CHECKOUT } from "../processes/programs.js";
 import { expectThat, until } from "../until.js";
 
@@ -25,6 +25,8 @@ export interface Site {
   readonly network: string;
   /** The text of /etc/hosts. */
   readonly names: string;
+  /** The hosts have neither Node nor Patina. Otherwise this checkout is installed as `patina`. */
+  readonly isBare: boolean;
 }
 
 export interface RunOptions {
@@ -53,21 +55,28 @@ export class SystemdHost {
   /** How the other hosts reach it. */
   readonly address: string;
   readonly #cgroup: string;
-  readonly #console: Started;
+  readonly #site: Site;
+  #console: Started;
 
   /** Begins the boot. */
   constructor(name: string, ip: string, site: Site) {
     this.name = name;
     this.address = `${name}.internal`;
     this.#cgroup = join(site.cgroup, name);
+    this.#site = site;
+    layOut(join(site.dir, name, "changes"), name, ip, site);
+    this.#console = this.#boot();
+  }
+
+  #boot(): Started {
+    const [name, site] = [this.name, this.#site];
     const dir = join(site.dir, name);
     for (const path of [this.#cgroup, join(dir, "work"), join(dir, "root")]) mkdirSync(path, { recursive: true });
-    layOut(join(dir, "changes"), name, ip, site.names);
     // The namespace for processes ends the whole host with this process, however that ends.
     const unshare = ["unshare", "--mount", "--cgroup", "--uts", "--pid", "--mount-proc", "--fork", "--kill-child"];
     const isolated = ["setpriv", "--pdeathsig", "KILL", "nsenter", `--net=${site.network}`, ...unshare];
     const boot = ["sh", "-c", BOOT, dir, site.base, this.#cgroup, ...nspawn(name, join(dir, "root"), site)];
-    this.#console = startProgram("sh", ["-c", IN_CGROUP, this.#cgroup, ...isolated, ...boot], {}, "");
+    return startProgram("sh", ["-c", IN_CGROUP, this.#cgroup, ...isolated, ...boot], {}, "");
   }
 
   async untilBooted(): Promise<void> {
@@ -105,6 +114,23 @@ export class SystemdHost {
     await until(`all processes of ${this.name} have ended`, isEmpty);
   }
 
+  /** Boots again after `powerOff`, with the same disk. */
+  async powerOn(): Promise<void> {
+    const link = [`--net=${this.#site.network}`, "ip", "link", "delete", `vb-${this.name}`];
+    await runCommand("nsenter", link); // This fails if the kernel has already removed the former link.
+    removeCgroup(this.#cgroup);
+    this.#console = this.#boot();
+    await this.untilBooted();
+  }
+
+  /** Stops the units in their order, and boots again. */
+  async reboot(): Promise<void> {
+    await this.attempt("systemctl reboot"); // The shutdown may kill the command.
+    await this.#console.ended;
+    await this.powerOff();
+    await this.powerOn();
+  }
+
   /** The process id of the host's systemd, as this process sees it. */
   #init(): string | undefined {
     const file = join(this.#cgroup, "host/payload/init.scope/cgroup.procs");
@@ -113,7 +139,7 @@ export class SystemdHost {
 }
 
 /** Writes the files in which a host differs from the Debian system. */
-function layOut(root: string, name: string, ip: string, names: string): void {
+function layOut(root: string, name: string, ip: string, { names, isBare }: Site): void {
   const files = {
     "etc/hostname": `${name}\n`,
     "etc/hosts": names,
@@ -124,14 +150,14 @@ function layOut(root: string, name: string, ip: string, names: string): void {
   const links = {
     "etc/systemd/system/multi-user.target.wants/systemd-networkd.service":
       "/lib/systemd/system/systemd-networkd.service",
-    "usr/local/bin/patina": "/opt/patina/ops/cli/bin/patina.js",
+    ...(isBare ? {} : { "usr/local/bin/patina": "/opt/patina/ops/cli/bin/patina.js" }),
   };
   for (const path of Object.keys({ ...files, ...links })) mkdirSync(dirname(join(root, path)), { recursive: true });
   for (const [path, text] of Object.entries(files)) writeFileSync(join(root, path), text);
   for (const [path, target] of Object.entries(links)) symlinkSync(target, join(root, path));
 }
 
-function nspawn(name: string, root: string, { base, volume }: Site): string[] {
+function nspawn(name: string, root: string, { base, volume, isBare }: Site): string[] {
   const libraries = join(base, `usr/lib/${machine()}-linux-gnu/systemd`);
   return [
     ...["env", `LD_LIBRARY_PATH=${libraries}`, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1"],
@@ -139,7 +165,13 @@ function nspawn(name: string, root: string, { base, volume }: Site): string[] {
     ...["--register=no", "--keep-unit", `--network-bridge=${BRIDGE}`, "--resolv-conf=off", "--timezone=off"],
     // A passive console would fill up, and block systemd.
     ...["--link-journal=no", "--console=read-only"],
-    ...[`--bind=${volume}:/mnt/shared`, `--bind-ro=${CHECKOUT}:/opt/patina`],
-    `--bind-ro=${process.execPath}:/usr/bin/node`,
+    `--bind=${volume}:/mnt/shared`,
+    ...(isBare ? [] : [`--bind-ro=${CHECKOUT}:/opt/patina`, `--bind-ro=${process.execPath}:/usr/bin/node`]),
   ];
+}
+
+export function removeCgroup(path: string): void {
+  for (const entry of readdirSync(path, { withFileTypes: true }))
+    if (entry.isDirectory()) removeCgroup(join(path, entry.name));
+  rmdirSync(path);
 }

@@ -1,7 +1,7 @@
 /** Hosts with a real systemd, on a bridge without a way out. Outside their namespaces, they use one cgroup and one temporary directory. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync } from "node:fs";
+import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { must } from "@patina/base";
@@ -9,8 +9,8 @@ import { isInstalled, needsOtherUsers, skipBecause, type SkipOptions } from "@pa
 import { run } from "../sandbox/command.js";
 import { sandboxed, whyNoSandbox } from "../sandbox/sandbox.js";
 import { expectThat } from "../until.js";
-import { debianRoot, hasDebianRoot } from "./debian-root.js";
-import { BRIDGE, type Site, SystemdHost } from "./systemd-host.js";
+import { debianRoot, hasDebianRoot, type Software } from "./debian-root.js";
+import { BRIDGE, removeCgroup, type Site, SystemdHost } from "./systemd-host.js";
 
 /** Keeps the network namespace until its input ends. */
 const HOLD_BRIDGE = `ip link add ${BRIDGE} type bridge && ip link set ${BRIDGE} up && echo ready && exec cat`;
@@ -34,8 +34,11 @@ export class SystemdHosts {
   }
 
   /** Returns when all hosts have booted. A name has at most 12 characters, because its network interface is named after it. */
-  static async start(names: readonly string[]): Promise<SystemdHosts> {
-    const base = await debianRoot();
+  static async start(
+    names: readonly string[],
+    { isBare = false, ...software }: Software & Partial<Pick<Site, "isBare">> = {},
+  ): Promise<SystemdHosts> {
+    const base = await debianRoot(software);
     const [program, ...args] = sandboxed("sh", "-c", HOLD_BRIDGE);
     const holder = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });
     await once(holder.stdout, "readable");
@@ -44,6 +47,7 @@ export class SystemdHosts {
     const ipOf = (n: number): string => `10.88.0.${FIRST_ADDRESS + n}`;
     const site: Site = {
       base,
+      isBare,
       dir,
       volume: join(dir, "shared.volume"),
       cgroup: join(ownCgroup(), basename(dir)),
@@ -65,6 +69,12 @@ export class SystemdHosts {
 
   host(name: string): SystemdHost {
     return must(this.#hosts.get(name), `the host ${name}`);
+  }
+
+  /** Copies a file of this computer to the common directory, and returns its path on the hosts. */
+  share(file: string, name = basename(file)): string {
+    copyFileSync(file, join(this.#site.volume, name));
+    return `/mnt/shared/${name}`;
   }
 
   async stop(): Promise<void> {
@@ -90,10 +100,4 @@ function whyNoCgroup(): string | undefined {
   } catch {
     return "needs a writable cgroup of version 2";
   }
-}
-
-function removeCgroup(path: string): void {
-  for (const entry of readdirSync(path, { withFileTypes: true }))
-    if (entry.isDirectory()) removeCgroup(join(path, entry.name));
-  rmdirSync(path);
 }

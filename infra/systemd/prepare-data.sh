@@ -40,6 +40,9 @@ mkdir -p "$data"
 chmod 750 "$data"
 find "$data/" -xdev ! -user "$user" -exec chown -h "$user:" {} +
 
+# A router on a worker's host must not take the store away from that worker.
+[ "$user" != patina-router ] || exit 0
+
 # A mounted store is shared with other hosts, so its content and its owner stay as they are.
 if ! mountpoint -q "$store"; then
   adopt "$lib/private/patina-checkpoints" "$store" rename

@@ -7,7 +7,17 @@ export function withDir(command: Command): Command {
 }
 
 export function withHostFiles(command: Command): Command {
-  return withDir(command).option("--out <dir>", "for the host files, as CLUSTER/NAME.machine", "machines");
+  return withSsh(withDir(command).option("--out <dir>", "for the host files, as CLUSTER/NAME.machine", "machines"));
+}
+
+export function withSsh(command: Command): Command {
+  return command
+    .option("--ssh", "run `patina join` on each host over SSH, instead of writing its host file")
+    .addOption(
+      new Option("--ssh-user <name>", "like --ssh, but log in as this user and use sudo (default: root)").implies({
+        ssh: true,
+      }),
+    );
 }
 
 export function withLocations(command: Command): Command {

@@ -1,9 +1,10 @@
 /** `patina fleet init` and `patina region add`: create the authorities of a fleet and of its regions. */
+import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { AppError } from "@patina/base";
 import { type KeyRing, openObjectStore, type RetentionName } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
-import { CLUSTER_NAME, FleetDir } from "@patina/provisioning";
+import { AGENT_PORTS, CLUSTER_NAME, FleetDir, variablesSchema } from "@patina/provisioning";
 import { pc } from "../colours.js";
 import { note } from "../output.js";
 import { chosenKey, type KeyFlags, noteKeyBackup } from "./fleet-store.js";
@@ -15,7 +16,13 @@ export interface InitFlags extends KeyFlags {
   readonly checkpoints?: string;
   readonly retention?: RetentionName | "none";
   readonly location: readonly string[];
+  readonly standalone?: boolean;
+  readonly dns?: string | false;
+  readonly register?: string | false;
+  readonly env?: readonly string[] | false;
 }
+
+const PORT_MAX = 65_535;
 
 /** Throws `fleet-unknown` instead of creating a second fleet in a wrong directory. */
 export async function addRegions(flags: InitFlags): Promise<void> {
@@ -24,7 +31,9 @@ export async function addRegions(flags: InitFlags): Promise<void> {
 }
 
 export async function init(flags: InitFlags): Promise<void> {
-  const { region: regions = [], dir, checkpoints, retention, location } = flags;
+  const { region: regions = [], dir, checkpoints, retention, location, standalone, dns, register, env } = flags;
+  if (typeof dns === "string") checkDns(dns);
+  if (typeof register === "string") (await import("./join.js")).registerWords(register);
   if (checkpoints !== undefined) openObjectStore(checkpoints); // Checks the URL, and makes no request.
   const wrong = regions.find((region) => !CLUSTER_NAME.test(region) || region === GLOBAL_CLUSTER);
   if (wrong !== undefined) {
@@ -34,10 +43,14 @@ export async function init(flags: InitFlags): Promise<void> {
   if (fleet.isNew && regions.length === 0) throw regionMissing(false);
   const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
   const before = fleet.isNew ? undefined : fleet.read();
+  const settings = { checkpoints, retention, locations, standalone, dns, register };
+  fleet.planWith(regions, settings); // Refuses before anything is written.
+  const variables = env === false ? {} : env && { ...fleet.variables(), ...Object.fromEntries(env.map(variableOf)) };
   const key = await keyOf(fleet, before, flags);
   // The key comes first, so that no interruption leaves a fleet that looks as if it had none.
   if (key !== undefined) fleet.keys.prepare(key.store, key.ring);
-  const { machines } = await fleet.init(regions, { checkpoints, retention, locations });
+  if (variables !== undefined) fleet.writeVariables(variables);
+  const { machines, standalone: isStandalone } = await fleet.init(regions, settings);
   const back = machines.filter(({ cluster }) => before?.retired.includes(cluster) === true).map(({ name }) => name);
   if (back.length > 0) note(`These hosts of a retired region are listed again: ${back.join(", ")}.`);
   if (key !== undefined) {
@@ -51,10 +64,33 @@ export async function init(flags: InitFlags): Promise<void> {
   );
   if (machines.some(({ cluster }) => cluster === GLOBAL_CLUSTER)) {
     note(
-      "Run `patina fleet renew --global` and join those hosts again, so that the global tier accepts the new regions.",
+      "Run `patina fleet renew --global --ssh`, or join the routers again by hand, so that the global tier accepts the new regions.",
     );
   }
-  note(pc.dim(`  patina fleet add NAME --global --address HOST\n  export PATINA_IDENTITY=${resolve(fleet.operator)}`));
+  const cluster = isStandalone === true || machines.length > 0 ? `--region ${regions[0]}` : "--global";
+  note(pc.dim(`  patina fleet add NAME ${cluster} --address HOST --ssh`));
+  note(pc.dim(`  export PATINA_IDENTITY=${resolve(fleet.operator)}     # for --addr and contexts`));
+}
+
+function checkDns(text: string): void {
+  const [, ipv4, ipv6, port] = /^(?:([\d.]+):|\[(.*:.*)\]:)?([1-9]\d*)$/.exec(text) ?? [];
+  const hint = "Write --dns 8600 for all addresses of each worker, or --dns 127.0.0.1:8600.";
+  if (port === undefined || Number(port) > PORT_MAX || isIP(ipv4 ?? ipv6 ?? "::") === 0)
+    throw new AppError("bad-request", `--dns ${text}: must be a port, or an IP address with a port`, { hint });
+  if (AGENT_PORTS.includes(Number(port)))
+    throw new AppError("bad-request", `--dns ${text}: the agents need that port themselves`, { hint });
+}
+
+/** No error quotes a value, which may be a secret. */
+function variableOf(name: string): [string, string] {
+  const hint = "Export the variable, and give only its name, as in --env AWS_ACCESS_KEY_ID.";
+  if (!variablesSchema.keyType.safeParse(name).success)
+    throw new AppError("bad-request", "--env takes the names of variables", { hint });
+  const { data: value } = variablesSchema.valueType.safeParse(process.env[name]);
+  if (value !== undefined) return [name, value];
+  throw new AppError("bad-request", `--env ${name}: the variable is unset or empty, or has a control character`, {
+    hint,
+  });
 }
 
 function noteOtherStore(former: string | undefined, next: string | undefined): void {

@@ -1,31 +1,14 @@
 /** `patina fleet renew|rotate`: change the keys of many hosts, and write a file for each, which `patina join` installs. */
-import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
-import {
-  beginRound,
-  FleetDir,
-  type Machine,
-  machineFileOf,
-  machinesBehind,
-  machinesIn,
-  nextRound,
-  type Round,
-  ROUNDS,
-} from "@patina/provisioning";
-import { writeSecret } from "@patina/system";
+import { beginRound, FleetDir, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "@patina/provisioning";
 import type { Command } from "commander";
-import { pc } from "../colours.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
-import { counted, note } from "../output.js";
+import { note } from "../output.js";
 import { withHostFiles } from "./dir-option.js";
+import { type FilesFlags, handOver } from "./fleet-delivery.js";
 import { inRegion, withRegion } from "./region-option.js";
-
-export interface FilesFlags {
-  readonly dir: string;
-  readonly out: string;
-}
 
 const ROUND_PLANS: Readonly<Record<Round, string>> = {
   trust: "make a new authority and keys, which hosts accept beside the old ones",
@@ -53,23 +36,25 @@ export function addKeyCommands(fleet: Command): void {
     .action(inRegion(rotate));
 }
 
-async function renew({ region: cluster, dir, out }: FilesFlags & { readonly region?: string }): Promise<void> {
+async function renew(flags: FilesFlags & { readonly region?: string }): Promise<void> {
+  const { region: cluster, dir } = flags;
   const fleet = new FleetDir(dir);
   const { regions, machines } = fleet.read(cluster);
   const clusters = cluster === undefined ? [GLOBAL_CLUSTER, ...regions] : [cluster];
   for (const each of clusters) if (nextRound(fleet, each) !== "use") await fleet.renewOperator(each);
   const renewed = machines.filter((each) => clusters.includes(each.cluster));
-  await writeFiles(fleet, renewed, out, true);
+  await handOver(fleet, renewed, flags, { isRenewed: true });
 }
 
 async function rotate(
   cluster: string,
   flags: FilesFlags & DestructiveFlags & { readonly force?: boolean },
 ): Promise<void> {
-  const { dir, out, force } = flags;
+  const { dir, force } = flags;
   const fleet = new FleetDir(dir);
   const { machines } = fleet.read(cluster);
   fleet.storeKey(); // No round may begin if its host files cannot be written.
+  fleet.variables();
   const round = nextRound(fleet, cluster);
   const behind = force === true ? [] : await machinesBehind(fleet, cluster, round);
   if (behind.length > 0) {
@@ -88,25 +73,6 @@ async function rotate(
   await event.around(async () => {
     await beginRound(fleet, cluster, round);
     note(`Round ${step}: ${ROUND_TEXTS[round]}.`);
-    await writeFiles(fleet, machinesIn(round, cluster, machines), out, false);
+    await handOver(fleet, machinesIn(round, cluster, machines), flags);
   });
-}
-
-export async function writeFiles(
-  fleet: FleetDir,
-  machines: readonly Machine[],
-  out: string,
-  isRenewed: boolean,
-): Promise<void> {
-  const plan = fleet.read();
-  for (const machine of machines) {
-    const path = join(out, machine.cluster, `${machine.name}.machine`);
-    writeSecret(path, `${JSON.stringify(await machineFileOf(fleet, plan, machine, isRenewed))}\n`);
-    process.stdout.write(`${machine.address} ${path}\n`);
-  }
-  note(
-    pc.dim(
-      `${counted(machines.length, "file")} with private keys: run \`patina join FILE\` on each host, then delete them.`,
-    ),
-  );
 }

@@ -11,7 +11,7 @@ import { operatorClaimant } from "../contexts/claimant.js";
 import { recorded, ReportedEvent } from "../operations/operation.js";
 import { counted, note } from "../output.js";
 import { withHostFiles } from "./dir-option.js";
-import { type FilesFlags, writeFiles } from "./fleet-keys.js";
+import { type FilesFlags, handOver } from "./fleet-delivery.js";
 
 /** Records between two lines of progress. */
 const PROGRESS_EVERY = 1000;
@@ -56,7 +56,8 @@ export function addMoveStore(fleet: Command): void {
     .action(async (url: string, flags: MoveFlags) => {
       const agents = new FleetDir(flags.dir).agents();
       useCaller(agents, process.env);
-      const event = new ReportedEvent(agents, GLOBAL_CLUSTER, "move-store", `to ${openObjectStore(url).url}`);
+      const [recorder = GLOBAL_CLUSTER] = agents.global.length === 0 ? Object.keys(agents.regions) : [];
+      const event = new ReportedEvent(agents, recorder, "move-store", `to ${openObjectStore(url).url}`);
       await event.begin("Nothing is deleted in either store. The same command goes on with the move.");
       await event.around(async () => moveStore(url, flags));
     });
@@ -110,7 +111,7 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
     "Keep the former store, free of expiry rules, until `patina status` warns of no host that still names it. Enrolled hosts have to join again.",
   );
   note("A host that loses its disk needs its new file, and signers need theirs for hosts that enrol:");
-  await writeFiles(dir, dir.read().machines, flags.out, false);
+  await handOver(dir, dir.read().machines, flags);
 }
 
 /** Without flags, the key that an earlier run has prepared, or else the present one. */

@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { AppError } from "@patina/base";
 import { RETENTION_POLICIES } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { apiOf, createJoinToken, FleetDir, type Machine, machineFileOf, prepareSigner } from "@patina/provisioning";
+import { apiOf, createJoinToken, FleetDir, machineFileOf, prepareSigner, withMachine } from "@patina/provisioning";
 import { canonicalHost, MACHINE_NAME } from "@patina/security";
 import { writeSecret } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
@@ -11,10 +11,11 @@ import { pc } from "../colours.js";
 import { destructive } from "../operations/destructive.js";
 import { recorded } from "../operations/operation.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
-import { withDir, withLocations } from "./dir-option.js";
+import { withDir, withLocations, withSsh } from "./dir-option.js";
 import { duration } from "./draining.js";
+import { deliver, deliveriesFor, handOver, installationOf, type SshFlags } from "./fleet-delivery.js";
 import { init } from "./fleet-init.js";
-import { addKeyCommands, writeFiles } from "./fleet-keys.js";
+import { addKeyCommands } from "./fleet-keys.js";
 import { removeMachine } from "./fleet-remove.js";
 import { addMoveStore, withKeyOptions } from "./fleet-store.js";
 import { announceJoinToken } from "./join-token-record.js";
@@ -29,9 +30,9 @@ export function addFleet(program: Command): void {
   const add = (name: string, description: string): Command => withDir(fleet.command(name).description(description));
   withLocations(
     withRegions(
-      withKeyOptions(add("init", "create a fleet")),
-      "its regions (repeatable); the global tier is always there. Not needed to change --checkpoints",
-      "checkpoints",
+      withKeyOptions(add("init", "create a fleet, or change its settings")),
+      "its regions (repeatable). Not needed to change the settings of an existing fleet",
+      ["checkpoints", "retention", "standalone", "dns", "register", "env"],
     ),
   )
     .option("--checkpoints <url>", "s3://bucket/prefix?region=…, or a file:///directory that all hosts share")
@@ -41,10 +42,27 @@ export function addFleet(program: Command): void {
         "which checkpoints agents delete; `none` if they may not delete (default: standard)",
       ).choices(["none", ...Object.keys(RETENTION_POLICIES)]),
     )
+    .option("--standalone", "state that this one region is the whole fleet, so that it needs no routers")
+    .option("--dns <[host:]port>", "let every worker answer DNS queries for patina.internal")
+    .option("--no-dns", "remove that setting")
+    .option("--register <flags>", "run `patina register` on every worker, with flags such as '--docker'")
+    .option("--no-register", "remove that setting; registrars that already run keep their flags")
+    .option("--env <name...>", "copy these variables of your shell, such as the keys for S3, into every host file")
+    .option("--no-env", "remove all such variables")
     .action(init);
-  withRegion(add("add", "add a host: write its host file, or write that again"), { orGlobal: true })
+  withSsh(
+    withRegion(add("add", "add a worker or a router: write its host file, or write that again"), { orGlobal: true }),
+  )
     .argument("<name>", "the host's name, unique in its cluster")
-    .requiredOption("--address <host>", "its DNS name or address, as all other hosts reach it")
+    .requiredOption(
+      "--address <host>",
+      "its DNS name or address, as all other hosts reach it; a router may use a worker's",
+    )
+    .addOption(
+      new Option("--install <package>", "like --ssh, but first install this Debian package on the host").implies({
+        ssh: true,
+      }),
+    )
     .option("--out <file>", "where to write it (default: NAME.machine)")
     .option("--signer", "let hosts enrol at this worker, with the token of `patina fleet token`")
     .option("--days <days>", "how long its certificates are valid (default: as long as the authority)", wholeDays)
@@ -67,7 +85,8 @@ export function addFleet(program: Command): void {
   addRegionForget(fleet, "retire");
 }
 
-interface AddFlags {
+interface AddFlags extends SshFlags {
+  readonly install?: string;
   readonly dir: string;
   readonly address: string;
   readonly out?: string;
@@ -89,37 +108,33 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
     throw new AppError("bad-request", `${name}: must be up to 63 letters, digits, dots or dashes`);
   const fleet = new FleetDir(dir);
   const plan = fleet.read(cluster);
-  const taken = plan.machines.find(
-    (each) => each.address === address && (each.cluster !== cluster || each.name !== name),
-  );
-  if (taken !== undefined) {
-    throw new AppError("bad-request", `${taken.cluster} ${taken.name} has the address ${address}`, {
-      hint: "Each host needs an address of its own. `patina workers remove NAME --revoke` takes a host off the list.",
-    });
-  }
-  // A known host keeps its place, because the first hosts are everybody's seeds.
-  const place = plan.machines.findIndex((each) => each.cluster === cluster && each.name === name);
-  const before = plan.machines[place];
+  const preparation = flags.install === undefined ? undefined : installationOf(flags.install);
+  const before = plan.machines.find((each) => each.cluster === cluster && each.name === name);
   // A signer stays one: its host has the key, whatever this list says.
   const { signer = before?.signer, days = before?.days } = flags;
-  const machine: Machine = {
-    cluster,
-    name,
-    address,
-    api: before?.address === address ? before.api : undefined,
-    signer,
-    days,
-  };
+  const kept = before?.address === address ? before : {};
+  const { plan: next, machine } = withMachine(plan, { ...kept, cluster, name, address, signer, days });
   const isNewSigner = signer === true && (before?.signer !== true || before.address !== address);
   const others = isNewSigner
     ? (await prepareSigner(fleet, cluster)).filter((each) => each.cluster !== cluster || each.name !== name)
     : [];
-  const next = { ...plan, machines: place === -1 ? [...plan.machines, machine] : plan.machines.with(place, machine) };
-  const isLonely = cluster !== GLOBAL_CLUSTER && next.machines.every((each) => each.cluster !== GLOBAL_CLUSTER);
-  if (isLonely) note("There is no global host yet, so this one publishes nothing. Add the global ones first.");
+  if (next.standalone !== true && next.machines.every((each) => each.cluster !== GLOBAL_CLUSTER))
+    note(
+      "The fleet has no routers yet. Add them and run `patina fleet renew`, or declare a single region with `patina fleet init --standalone`.",
+    );
   const file = await machineFileOf(fleet, next, machine, days !== before?.days);
-  writeSecret(out, `${JSON.stringify(file)}\n`);
+  if (flags.ssh !== true) writeSecret(out, `${JSON.stringify(file)}\n`);
   fleet.write(next);
+  if (plan.standalone !== next.standalone)
+    note(
+      "The fleet is no longer standalone. Once all routers have joined, update the workers' files: patina fleet renew --ssh",
+    );
+  const outOfOthers = join(dirname(out), "machines");
+  if (flags.ssh === true)
+    return deliver(
+      [{ machine, file, path: out, preparation }, ...(await deliveriesFor(fleet, others, outOfOthers))],
+      flags,
+    );
   process.stdout.write(`${address} ${out}\n`);
   note(
     `${out} makes ${address} the host ${name} of ${cluster}. It has a private key: copy it there safely, and delete it after use.`,
@@ -127,7 +142,7 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
   note(pc.dim(`  patina join ${out}     # on ${address}`));
   if (others.length === 0) return;
   note("These hosts have to join again before others enrol, to learn of the signer:");
-  await writeFiles(fleet, others, join(dirname(out), "machines"), false);
+  await handOver(fleet, others, { dir, out: outOfOthers });
 }
 
 interface TokenFlags {

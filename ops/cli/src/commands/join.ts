@@ -11,6 +11,7 @@ import { DataDir } from "@patina/data-dir";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import {
   checkAgent,
+  closeEnvironmentFiles,
   createUser,
   enrol,
   type Finding,
@@ -18,9 +19,12 @@ import {
   type Installed,
   installMachine,
   installRegisterFlags,
+  installVariables,
+  type MachineFile,
   onlyInShell,
   readEnvironmentFile,
   readMachineFile,
+  separateRouter,
   startService,
   USUAL,
 } from "@patina/provisioning";
@@ -44,7 +48,7 @@ interface JoinFlags {
   readonly wait: number;
 }
 
-type Joined = Installed & { readonly cluster: string };
+type Joined = Installed & Pick<MachineFile, "cluster" | "register" | "variables" | "shares_host">;
 
 const WAIT_MS = 300_000;
 const READINESS_WITHIN_MS = 3000;
@@ -85,22 +89,39 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   const { etc, data, start, register } = flags;
   const words = register === undefined ? undefined : registerWords(register);
   const install = sources.some((source) => URL_START.test(source)) ? installByToken : installFromFile;
-  const { cluster, config, isKept, isNew } = await install(sources, flags);
+  const joined = await install(sources, flags);
+  const { cluster, config, isKept } = joined;
+  const wordsOfFleet = joined.register === undefined ? undefined : registerWords(joined.register);
   if (isKept) {
     note(
       `${config} was changed by hand, and stays as it is. To let it follow the fleet, move your changes to ${localConfigOf(config)}, delete it, and join again.`,
     );
   }
-  const doubts = useAgentsEnvironment(resolve(etc, `${cluster}.env`), hasSystemd() || !start);
+  const environment = resolve(etc, `${cluster}.env`);
+  const closed = closeEnvironmentFiles(etc, joined.shares_host);
+  const variables = joined.variables && installVariables(environment, joined.variables);
+  const isNew = joined.isNew || variables?.isNew === true;
+  const doubts = [
+    ...closed,
+    ...(variables?.findings ?? []),
+    ...useAgentsEnvironment(environment, hasSystemd() || !start),
+  ];
   const startsUnits = start && hasSystemd() && etc === USUAL.etc && data === USUAL.data;
   if (startsUnits) createUser(); // The check tries the store as that user.
+  if (joined.shares_host === true) {
+    if (startsUnits) separateRouter(config, process.env);
+    else
+      note(
+        "This router shares a worker's host. Run the two agents as different users, or each can read the other's keys.",
+      );
+  }
   const findings = [...doubts, ...(await checkAgent(config, process.env, startsUnits ? "join-with-units" : "join"))];
   note(findingsText(config, findings).trimEnd());
   if (findings.some(({ level }) => level === "problem")) {
     process.exitCode = EXIT_CONFIG;
     return;
   }
-  const registrar = installRegisterFlags(cluster, etc, words);
+  const registrar = installRegisterFlags(cluster, etc, words, wordsOfFleet);
   if (!start) return;
   if (hasSystemd()) {
     note("Starting the agent. It may wait for the cluster's data, or for a former host to give up its name.");
@@ -110,7 +131,8 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
     if (registrar !== "none") note(`\`journalctl -u patina-register@${cluster}\` has the registrar's log.`);
     return;
   }
-  if (words !== undefined) note(`There is no systemd here, so run this yourself: patina register ${words.join(" ")}`);
+  const wanted = words ?? wordsOfFleet;
+  if (wanted !== undefined) note(`There is no systemd here, so run this yourself: patina register ${wanted.join(" ")}`);
   if (isRunning(resolve(data, cluster, "node"))) {
     note(
       isNew
@@ -141,7 +163,7 @@ async function installFromFile([file = "", ...more]: readonly string[], flags: J
   const machine = await readMachineFile(file);
   if (flags.register !== undefined && machine.cluster === GLOBAL_CLUSTER)
     throw new AppError("bad-request", "--register: a global host has no services", { hint: "Use it on workers." });
-  return { ...installMachine(machine, flags), cluster: machine.cluster };
+  return { ...machine, ...installMachine(machine, flags) };
 }
 
 async function installByToken(urls: readonly string[], flags: JoinFlags): Promise<Joined> {
@@ -187,7 +209,8 @@ function bytesOf(file: string): Uint8Array {
   }
 }
 
-function registerWords(flags: string): string[] {
+/** Throws `bad-request` for flags that the registrar's unit cannot run with. */
+export function registerWords(flags: string): string[] {
   if (/["'\\$`]/.test(flags)) {
     const hint = "Use paths without spaces, or write a unit of your own.";
     throw new AppError("bad-request", "--register: the flags cannot have quotes, backslashes or $", { hint });

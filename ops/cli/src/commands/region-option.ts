@@ -39,14 +39,14 @@ export function withRegion(command: Command, use: RegionUse = {}): Command {
   });
 }
 
-/** Like `withRegion`, for a command without arguments that takes several regions. With the option `unless`, it needs none. */
-export function withRegions(command: Command, help: string, unless?: string): Command {
+/** Like `withRegion`, for a command without arguments that takes several regions. With any of the options in `unless`, it needs none. */
+export function withRegions(command: Command, help: string, unless: readonly string[] = []): Command {
   return command
     .option("--region <region...>", help)
     .allowExcessArguments()
     .hook("preAction", () => {
       for (const word of command.args) command.parseOptions(["--region", word]);
-      if (unless !== undefined && command.getOptionValue(unless) !== undefined) return;
+      if (unless.some((name) => command.getOptionValue(name) !== undefined)) return;
       if (command.opts<RegionFlags>().region === undefined) throw regionMissing(false);
     });
 }

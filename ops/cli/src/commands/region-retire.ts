@@ -14,7 +14,7 @@ import { confirmed, destructive, type DestructiveFlags } from "../operations/des
 import { ReportedEvent } from "../operations/operation.js";
 import { counted, note, print, seconds } from "../output.js";
 import { withHostFiles } from "./dir-option.js";
-import type { FilesFlags } from "./fleet-keys.js";
+import type { FilesFlags } from "./fleet-delivery.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
 
@@ -94,7 +94,7 @@ async function forget(dir: FleetDir, region: string, running: readonly string[],
   await event.begin(`No host has changed. \`${back}\` makes sure that the directory lists the region.`);
   await event.around(async () => {
     const routers = dir.retire(region).machines.filter(({ cluster }) => cluster === GLOBAL_CLUSTER);
-    await (await import("./fleet-keys.js")).writeFiles(dir, routers, flags.out, false);
+    await (await import("./fleet-delivery.js")).handOver(dir, routers, flags);
   });
   note(
     pc.dim(`  patina region retire --region ${region}     # when they have joined\n  ${back}        # takes this back`),

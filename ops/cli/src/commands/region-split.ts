@@ -18,7 +18,7 @@ import { counted, note, print } from "../output.js";
 import { withHostFiles } from "./dir-option.js";
 import { orderingAgent } from "./draining.js";
 import { ignoreUnknownMember } from "./find-worker.js";
-import type { FilesFlags } from "./fleet-keys.js";
+import type { FilesFlags } from "./fleet-delivery.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
 import { revokeHost } from "./revoking.js";
@@ -70,6 +70,7 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
     plan.push(
       own.length === 0 ? `write no host file, since ${flags.dir} does not list ${name}` : `list ${name} in ${to}`,
     );
+    if (flags.ssh === true && own.length > 0) plan.push(`stop the agent of ${name} over SSH, and join it to ${to}`);
     if (drained) plan.push(`${name} is drained in ${from}, and will not be in ${to}`);
     if (own[0]?.signer === true) plan.push(`${name} is no signer in ${to}, and keeps the signers' key of ${from}`);
   }
@@ -84,7 +85,13 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
       ({ cluster, name }) => ![from, to].includes(cluster) || !workers.includes(name),
     );
     dir.write({ ...before, machines: [...others, ...moving] });
-    await (await import("./fleet-keys.js")).writeFiles(dir, moving, flags.out, false);
+    const preparation = {
+      what: `stopping the agent of ${from}`,
+      script: `systemctl disable --now patina-regional@${from}`,
+    };
+    await (await import("./fleet-delivery.js")).handOver(dir, moving, flags, { preparation });
+    if (flags.ssh === true && moving.length === workers.length)
+      return note(`Now move the machines: patina region split ${to} --region ${from}`);
   }
   note(`Stop each worker's agent of ${from}, join it to ${to}, and run: patina region split ${to} --region ${from}`);
 }

@@ -57,11 +57,12 @@ patina handoff machines m-1 --to iad-2 --region iad
 patina handoff --list --region iad
 patina handoff machines m-1 --claim --region iad --agent iad-2
 patina fleet init --region iad --region fra --checkpoints s3://bucket/patina
-patina fleet add iad-1 --region iad --address iad-1.internal
+patina fleet init --region iad --standalone --dns 8600 --checkpoints s3://bucket/patina
+patina fleet add iad-1 --region iad --address iad-1.internal --ssh
 patina fleet add global-1 --global --address global-1.internal
 patina fleet token --region iad --expires 30d
 patina fleet list
-patina fleet renew
+patina fleet renew --ssh
 patina fleet renew --global
 patina fleet rotate --region iad
 patina fleet move-store s3://other-bucket/patina --encrypt

@@ -1,9 +1,13 @@
 /** Finds the user that systemd runs an agent as, and lets a command of root act as that user. */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { AppError, must } from "@patina/base";
 
 export const USER = "patina";
+/** The user of a router that shares its host with a worker. A router with a host of its own runs as `USER`. */
+export const ROUTER_USER = "patina-router";
+/** `join` writes this on a shared host. */
+export const ROUTER_DROP_IN = "/etc/systemd/system/patina-global.service.d/patina-user.conf";
 /** A directory service may not answer. */
 const LOOKUP_WITHIN_MS = 20_000;
 const NUMBER = /^\d{1,10}$/;
@@ -29,8 +33,22 @@ function outputOf(program: string, ...args: string[]): string | undefined {
   return status === 0 ? stdout.trim() : undefined;
 }
 
-export function hasUser(): boolean {
-  return outputOf("id", USER) !== undefined;
+export function hasUser(name: string): boolean {
+  return outputOf("id", name) !== undefined;
+}
+
+export function isSharedHost(): boolean {
+  return existsSync(ROUTER_DROP_IN);
+}
+
+/** The user that `join` sets up for an agent's unit. */
+export function intendedUserOf(service: string): string {
+  return service.startsWith("patina-global") && isSharedHost() ? ROUTER_USER : USER;
+}
+
+/** The first is the user's primary group. Empty if there is no such user. */
+export function groupsOf(name: string): number[] {
+  return outputOf("id", "-G", name)?.split(" ").map(Number) ?? [];
 }
 
 /** `group` is a name or a number. Throws `bad-request` for an unknown name. */
@@ -47,12 +65,12 @@ function findGroup(group: string): number | undefined {
   return id === undefined ? undefined : Number(id);
 }
 
-/** The user of a unit with its drop-ins, or `patina` if the unit is not installed. Undefined for root, and for a user that does not exist. */
+/** The user of a unit with its drop-ins, or the intended one if the unit is not installed. Undefined for root, and for a user that does not exist. */
 export function userOfUnit(service: string): UnitUser | undefined {
   const keys = "LoadState,UnitFileState,ActiveState,User,Group,SupplementaryGroups,MainPID";
   const shown = outputOf("systemctl", "show", `--property=${keys}`, "--", service) ?? "";
   const valueOf = (key: string): string => new RegExp(`^${key}=(.*)$`, "m").exec(shown)?.[1] ?? "";
-  const name = valueOf("LoadState") === "loaded" ? valueOf("User") || "root" : USER;
+  const name = valueOf("LoadState") === "loaded" ? valueOf("User") || "root" : intendedUserOf(service);
   const [[uid = 0] = [], [ownGid = 0] = [], groups = []] = ["-u", "-g", "-G"].map((flag) =>
     outputOf("id", flag, "--", name)?.split(" ").map(Number),
   );

@@ -27,7 +27,7 @@ import { z } from "zod";
 import { GIVEN_ADDRESS, installKeys, removeOtherStoreKeys } from "./enrolled-keys.js";
 import { planSchema } from "./fleet-dir.js";
 import { type Directories, type Installed, installMachine } from "./install.js";
-import { enrolledFileOf } from "./machine-file.js";
+import { enrolledFileOf, type MachineFile } from "./machine-file.js";
 
 export interface Enrolment extends Directories {
   /** Of signers, in the order in which they are tried. */
@@ -68,7 +68,7 @@ interface Applicant {
 type Accepted = z.infer<ReturnType<typeof enrolledDocument>> & { readonly address: string };
 
 /** A host that has enrolled before keeps its key, and so its node. A refusal replaces no file. */
-export async function enrol(enrolment: Enrolment): Promise<Installed & { readonly cluster: string }> {
+export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<MachineFile, "cluster" | "register">> {
   const token = await readJoinToken(enrolment.token);
   const { region: cluster } = token;
   const home = resolve(enrolment.data, cluster);
@@ -109,7 +109,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & { readonl
   const installed = installMachine(enrolledFileOf(fleet, { cluster, name, address }, keyName), enrolment);
   removeOtherStoreKeys(home, keyName);
   enrolment.tell(`This host is the worker ${name} of ${cluster}, at ${address}, as node ${node}.`);
-  return { ...installed, cluster };
+  return { ...installed, cluster, register: fleet.register };
 }
 
 /** A signer cannot tell a host with a second address from a copy. */

@@ -3,6 +3,7 @@
  *
  *   fleet.json               the clusters, the checkpoint store and the hosts
  *   checkpoint-key.json      the key of that store: see store-keys.ts
+ *   environment.json         variables for every agent, such as the keys for S3
  *   authorities/<cluster>/   see authority-dir.ts
  *   operator/                the operator's own certificates, for PATINA_IDENTITY
  *   members/<cluster>/<name>/  the certificate of each host, kept so that it stays the same node
@@ -15,13 +16,16 @@ import { formatAddress } from "@patina/endpoints";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
 import { checkpointConfigSchema } from "@patina/recovery";
 import { memberNameOf } from "@patina/security";
-import { readJsonFile, removeDurably, writePublic } from "@patina/system";
+import { readJsonFile, removeDurably, writePublic, writeSecret } from "@patina/system";
 import { z } from "zod";
 import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";
 import { issueClient } from "../tls/client-dir.js";
 import { memberPathsIn } from "../tls/member-dir.js";
 import { readCertificate } from "../tls/read-certificate.js";
 import { AUTHORITY_DAYS } from "../tls/validity.js";
+import type { Variables } from "./environment-file.js";
+import { checkStandalone, collide, markedIfSharing } from "./fleet-growth.js";
+import { variablesSchema } from "./host-settings.js";
 import { StoreKeys } from "./store-keys.js";
 
 export const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
@@ -34,6 +38,8 @@ const machine = z.object({
   address: z.string(),
   /** Where commands reach its API, if its configuration was changed to another port. */
   api: z.url().optional(),
+  /** A router on a worker's host, which has other ports and its own user. */
+  shares_host: z.literal(true).optional(),
   /** It gives certificates to hosts that enrol. */
   signer: z.boolean().optional(),
   /** How long its certificates are valid, if not the usual time. */
@@ -54,17 +60,34 @@ export const planSchema = z.object({
   retention: checkpointConfigSchema.shape.retention.unwrap().optional(),
   /** Operators' tokens need a signature. Fleets of earlier releases have tokens without one, and so lack this. */
   signed_operators: z.boolean().optional(),
+  /** The operator's statement that the only region is the whole fleet. */
+  standalone: z.boolean().optional(),
+  /** Regions that ran before the fleet had routers. */
+  existing_regions: z.array(z.string()).optional(),
+  /** Where workers answer DNS queries: `HOST:PORT`, or a port on all addresses. */
+  dns: z.string().optional(),
+  /** The flags of each worker's registrar. */
+  register: z.string().optional(),
   machines: z.array(machine),
 });
 
 export type Machine = z.infer<typeof machine>;
 export type FleetPlan = z.infer<typeof planSchema>;
 
-export const GOSSIP_PORT = 7946;
-export const API_PORT = 8080;
+/** Settings that are left out stay as they are. `false` removes one. */
+type Settings = Pick<FleetPlan, "checkpoints" | "retention" | "locations" | "standalone"> &
+  Partial<Readonly<Record<"dns" | "register", string | false | undefined>>>;
 
-export function apiOf({ address, api }: Pick<Machine, "address" | "api">): string {
-  return api ?? `https://${formatAddress(address, API_PORT)}`;
+const PORTS = { gossip: 7946, api: 8080 };
+const SHARING_ROUTER_PORTS = { gossip: 7947, api: 8081 };
+export const AGENT_PORTS = [PORTS, SHARING_ROUTER_PORTS].flatMap(({ gossip, api }) => [gossip, api]);
+
+export function portsOf({ shares_host: isSharing }: Pick<Machine, "shares_host">): typeof PORTS {
+  return isSharing === true ? SHARING_ROUTER_PORTS : PORTS;
+}
+
+export function apiOf(host: Pick<Machine, "address" | "api" | "shares_host">): string {
+  return host.api ?? `https://${formatAddress(host.address, portsOf(host).api)}`;
 }
 
 export class FleetDir {
@@ -102,7 +125,9 @@ export class FleetDir {
     }
     const document = readJsonFile(file, { code: "config-invalid" });
     try {
-      return planSchema.parse(document);
+      const plan = planSchema.parse(document);
+      // Commands of 0.4.0 drop the mark when they rewrite the file.
+      return { ...plan, machines: plan.machines.map((it) => markedIfSharing(it, plan.machines)) };
     } catch (cause) {
       throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, { cause });
     }
@@ -152,20 +177,43 @@ export class FleetDir {
     });
   }
 
+  /** Undefined if the fleet has never had any. Throws `config-invalid` for a damaged file. */
+  variables(): Variables | undefined {
+    const file = join(this.dir, "environment.json");
+    if (!existsSync(file)) return undefined;
+    const { data } = variablesSchema.safeParse(readJsonFile(file, { code: "config-invalid" }));
+    if (data !== undefined) return data;
+    throw new AppError("config-invalid", `${file} does not map names to values`, {
+      hint: "Delete it, and run `patina fleet init --env NAME` again.",
+    });
+  }
+
+  writeVariables(variables: Variables): void {
+    writeSecret(join(this.dir, "environment.json"), `${JSON.stringify(variables, undefined, 2)}\n`);
+  }
+
   /** Adds the regions that are missing. The others, and all keys, stay as they are. */
-  async init(
+  async init(regions: readonly string[], settings: Settings): Promise<FleetPlan> {
+    const plan = this.planWith(regions, settings);
+    const listed = this.isNew ? [] : [GLOBAL_CLUSTER, ...this.read().regions];
+    for (const cluster of [GLOBAL_CLUSTER, ...plan.regions])
+      await this.#ensureAuthority(cluster, listed.includes(cluster));
+    this.write(plan);
+    return plan;
+  }
+
+  /** What `init` would write. Throws `bad-request` if that fleet cannot be standalone. */
+  planWith(
     regions: readonly string[],
-    { checkpoints, retention, locations }: Pick<FleetPlan, "checkpoints" | "retention" | "locations">,
-  ): Promise<FleetPlan> {
+    { checkpoints, retention, locations, standalone, dns, register }: Settings,
+  ): FleetPlan {
     const before: FleetPlan = this.isNew
       ? { regions: [], retired: [], locations: {}, signed_operators: true, machines: [] }
       : this.read();
     const all = [...new Set([...before.regions, ...regions])];
-    for (const cluster of [GLOBAL_CLUSTER, ...all])
-      await this.#ensureAuthority(cluster, cluster === GLOBAL_CLUSTER ? !this.isNew : before.regions.includes(cluster));
     const { retired_machines: former = [], ...kept } = before;
     const isBack = (it: Machine): boolean => all.includes(it.cluster);
-    const isFree = ({ address }: Machine): boolean => before.machines.every((it) => it.address !== address);
+    const isFree = (back: Machine): boolean => !before.machines.some((it) => collide(it, back));
     const stillRetired = former.filter((it) => !isBack(it));
     const plan = {
       ...kept,
@@ -176,8 +224,11 @@ export class FleetDir {
       locations: { ...before.locations, ...locations },
       checkpoints: checkpoints ?? before.checkpoints,
       retention: retention ?? before.retention,
+      standalone: standalone ?? before.standalone,
+      dns: dns === false ? undefined : (dns ?? before.dns),
+      register: register === false ? undefined : (register ?? before.register),
     };
-    this.write(plan);
+    checkStandalone(plan, before.standalone === true);
     return plan;
   }
 
@@ -188,6 +239,8 @@ export class FleetDir {
       ...before,
       regions: before.regions.filter((each) => each !== region),
       retired: [...before.retired, region],
+      standalone: undefined,
+      existing_regions: before.existing_regions?.filter((each) => each !== region),
       machines: before.machines.filter(({ cluster }) => cluster !== region),
       retired_machines: [...(before.retired_machines ?? []), ...before.machines.filter((it) => it.cluster === region)],
     };

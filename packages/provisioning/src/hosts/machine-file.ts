@@ -15,19 +15,15 @@ import { featureSections } from "../feature-sections.js";
 import { signersAuthorityIn } from "../tls/authority-dir.js";
 import { ensureMember, memberPathsIn, renewMember } from "../tls/member-dir.js";
 import { MEMBER_DAYS } from "../tls/validity.js";
-import {
-  API_PORT,
-  apiOf,
-  CLUSTER_NAME,
-  type FleetDir,
-  type FleetPlan,
-  GOSSIP_PORT,
-  type Machine,
-} from "./fleet-dir.js";
+import { apiOf, CLUSTER_NAME, type FleetDir, type FleetPlan, type Machine, portsOf } from "./fleet-dir.js";
+import { variablesSchema } from "./host-settings.js";
 import { nextRound } from "./rotation.js";
 
 /** Members through which a new one joins. Agents remember the others. */
 const SEEDS = 3;
+/** Workers of an existing region to which routers introduce themselves. The others learn of the routers from these. */
+const INTRODUCED_MAX = 16;
+const DNS_DOMAIN = "patina.internal";
 
 /** Where the files of a host are. The text stands for the directories that `join` chooses. */
 export const PLACES = { etc: "{etc}", data: "{data}" } as const;
@@ -43,6 +39,10 @@ const machineFile = z.strictObject({
   /** Below the directory for configurations. Secrets are readable for the agent's user only. */
   files: z.array(z.strictObject({ path: filePath, text: z.string(), secret: z.boolean() })),
   removed: z.array(filePath),
+  // `join` of 0.4.0 refuses a file with any of these keys, so each is written only if the fleet uses it.
+  shares_host: z.literal(true).optional(),
+  register: z.string().optional(),
+  variables: variablesSchema.optional(),
 });
 
 export type MachineFile = z.infer<typeof machineFile>;
@@ -88,6 +88,9 @@ export async function machineFileOf(
     config: stringify(configOf(plan, machine, storeKey?.name)),
     files,
     removed,
+    shares_host: machine.shares_host,
+    register: isGlobal ? undefined : plan.register,
+    variables: fleet.variables(),
   };
 }
 
@@ -120,12 +123,10 @@ export function enrolledFileOf(plan: FleetPlan, machine: Machine, keyName: strin
 }
 
 /** `keyName`: the file with the store's key, among the host's keys. `renewed`: the directory of an enrolled host's keys. */
-function configOf(
-  { machines, checkpoints, retention = "standard", locations, signed_operators: isSigned }: FleetPlan,
-  { cluster, name, address, signer }: Machine,
-  keyName: string | undefined,
-  renewed?: string,
-): object {
+function configOf(plan: FleetPlan, machine: Machine, keyName: string | undefined, renewed?: string): object {
+  const { machines, checkpoints, retention = "standard", locations, signed_operators: isSigned, dns } = plan;
+  const { cluster, name, address, signer } = machine;
+  const ports = portsOf(machine);
   const { etc, data } = PLACES;
   const isGlobal = cluster === GLOBAL_CLUSTER;
   // `join` widens this on a host with IPv6. Agents cannot listen at `::` where the kernel lacks it.
@@ -142,25 +143,42 @@ function configOf(
     ...(Object.hasOwn(locations, cluster) ? { location: locations[cluster] } : {}),
     cluster: { name: cluster },
     gossip: {
-      address: formatAddress(everywhere, GOSSIP_PORT),
-      advertise: formatAddress(address, GOSSIP_PORT),
-      seeds: seeds.map((seed) => formatAddress(seed.address, GOSSIP_PORT)),
+      address: formatAddress(everywhere, ports.gossip),
+      advertise: formatAddress(address, ports.gossip),
+      seeds: seeds.map((seed) => formatAddress(seed.address, portsOf(seed).gossip)),
       keyring: `${tls}/keyring.json`,
       tls: { ca: `${tls}/ca.crt`, cert: `${tls}/member.crt`, key: `${tls}/member.key` },
     },
     api: {
-      address: formatAddress(everywhere, API_PORT),
-      advertise: apiOf({ address }),
+      address: formatAddress(everywhere, ports.api),
+      advertise: apiOf({ ...machine, api: undefined }),
       access: "enforce",
       ...(isSigned === true ? { signed_operators: true } : {}),
-      ...(isGlobal ? {} : { authorities, local: { address: `unix:${data}/${cluster}/api.sock`, right: "write" } }),
+      ...(isGlobal ? {} : { authorities }),
+      local: { address: `unix:${data}/${cluster}/api.sock`, right: isGlobal ? "read" : "write" },
     },
-    ...(isGlobal ? { borders: { authorities } } : { global: { apis: routers.map(apiOf) } }),
+    ...(isGlobal
+      ? { borders: { authorities, ...existingRegionsOf(plan) } }
+      : {
+          global:
+            plan.standalone === true && routers.length === 0 ? { standalone: true } : { apis: routers.map(apiOf) },
+        }),
+    ...(isGlobal || dns === undefined
+      ? {}
+      : { dns: { address: dns.includes(":") ? dns : formatAddress(everywhere, Number(dns)), domain: DNS_DOMAIN } }),
     ...featureSections(isGlobal ? "global" : "regional", { ui: { enabled: true }, history: { enabled: true } }),
     ...(signer === true ? { signer: { authority: `${tls}/signers.pem`, fleet: `${tls}/fleet.json` } } : {}),
     ...(renewed === undefined ? {} : { renewal: { dir: renewed } }),
     ...(checkpoints === undefined ? {} : { checkpoint: { store: checkpoints, ...key, retention } }),
   };
+}
+
+function existingRegionsOf({ existing_regions: regions = [], machines }: FleetPlan): object {
+  const entries = regions.flatMap((region) => {
+    const workers = machines.filter(({ cluster }) => cluster === region).slice(0, INTRODUCED_MAX);
+    return workers.length === 0 ? [] : [[region, workers.map(apiOf)] as const];
+  });
+  return entries.length === 0 ? {} : { existing_regions: Object.fromEntries(entries) };
 }
 
 /** Throws `config-invalid`. */

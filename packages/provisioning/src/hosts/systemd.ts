@@ -1,14 +1,17 @@
 /** Starts an agent and its companions with systemd, by the units that come with Patina. They run the programs of this installation with this Node. */
 import { execFile, execFileSync } from "node:child_process";
-import { chmodSync, chownSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { AppError, messageOf } from "@patina/base";
+import { isShared } from "@patina/checkpoint";
 import { loadConfig } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { syncTreeToDisk, writePublic, writeSecret } from "@patina/system";
+import { syncTreeToDisk, writePublic } from "@patina/system";
 import { home } from "../programs.js";
-import { hasUser, USER } from "./agent-user.js";
+import { groupsOf, hasUser, intendedUserOf, ROUTER_DROP_IN, ROUTER_USER, USER } from "./agent-user.js";
+import { giveToAgents } from "./host-access.js";
+import type { RegistrarFlags } from "./host-settings.js";
 import type { Directories } from "./install.js";
 import { type Patience, watchStart } from "./start-watch.js";
 import { dropInText, writingKeys, writtenDirs } from "./unit-paths.js";
@@ -18,27 +21,51 @@ const UNITS = "/etc/systemd/system";
 const PACKAGED_UNITS = "/lib/systemd/system";
 /** The directories that the units name. */
 export const USUAL: Directories = { etc: "/etc/patina", data: "/var/lib/patina" };
+const ROUTER_DROP_IN_TEXT = `# Written by \`patina join\`, because this router shares its host with a worker.
+[Service]
+User=${ROUTER_USER}
+Environment=AGENT_USER=${ROUTER_USER}
+`;
 
 export function hasSystemd(): boolean {
   return existsSync("/run/systemd/system");
 }
 
 /** Creates the user of the units, unless a package has done that. */
-export function createUser(): void {
+export function createUser(name = USER): void {
   try {
-    if (!hasUser()) execFileSync("useradd", ["--system", USER]);
+    if (!hasUser(name)) execFileSync("useradd", ["--system", "--user-group", "--shell", "/usr/sbin/nologin", name]);
   } catch (cause) {
     const hint = "Run this as root.";
-    throw new AppError("config-invalid", `cannot create the user ${USER}: ${messageOf(cause)}`, { cause, hint });
+    throw new AppError("config-invalid", `cannot create the user ${name}: ${messageOf(cause)}`, { cause, hint });
+  }
+}
+
+/** Lets the router run as its own user, who joins the group through which the worker uses a shared directory. Needs root. */
+export function separateRouter(config: string, env: NodeJS.ProcessEnv): void {
+  createUser(ROUTER_USER);
+  writePublic(ROUTER_DROP_IN, ROUTER_DROP_IN_TEXT);
+  execFileSync("systemctl", ["daemon-reload"]);
+  // The worker's primary group can read its keys, so the router never gets that one.
+  const [, ...groups] = groupsOf(USER);
+  for (const gid of sharingGroups(config, env))
+    if (groups.includes(gid)) execFileSync("usermod", ["--append", "--groups", String(gid), ROUTER_USER]);
+}
+
+function sharingGroups(config: string, env: NodeJS.ProcessEnv): number[] {
+  try {
+    const dirs = writtenDirs(loadConfig(config, env, writingKeys));
+    return dirs
+      .flatMap((dir) => statSync(dir, { throwIfNoEntry: false }) ?? [])
+      .flatMap((it) => (isShared(it) ? it.gid : []));
+  } catch {
+    return []; // The check that follows reports a bad configuration or an unreachable directory.
   }
 }
 
 export function agentServiceOf(cluster: string): string {
   return cluster === GLOBAL_CLUSTER ? "patina-global.service" : `patina-regional@${cluster}.service`;
 }
-
-/** Whether the host runs a registrar, and whether its flags have just changed. */
-export type RegistrarFlags = "none" | "same" | "new";
 
 export interface Changes {
   /** The agent's configuration has changed. */
@@ -53,22 +80,6 @@ export interface Unit {
   readonly text: string;
   /** The arguments of `systemctl` that start it. */
   readonly start: readonly string[];
-}
-
-/** Keeps the flags that the registrar's unit reads. Without `words`, those of an earlier `join` stay. */
-export function installRegisterFlags(
-  cluster: string,
-  etc: string,
-  words: readonly string[] | undefined,
-): RegistrarFlags {
-  const path = join(etc, `${cluster}.register.env`);
-  const before = existsSync(path) ? readFileSync(path, "utf8") : undefined;
-  if (words === undefined) return before === undefined ? "none" : "same";
-  // The file may also have a token.
-  const others = (before ?? "").split("\n").filter((line) => line !== "" && !line.startsWith("REGISTER_FLAGS="));
-  const text = [`REGISTER_FLAGS="${words.join(" ")}"`, ...others, ""].join("\n");
-  writeSecret(path, text);
-  return text === before ? "same" : "new";
 }
 
 /** The units of a host, in the order of their start: the agent's is the first. */
@@ -115,9 +126,10 @@ export async function startService(
   try {
     const hasNewPaths = installDropIn(agent, dropInText(written, [dirname(process.execPath), resolve(home)]));
     const units = unitsOf(cluster, { ...changes, isNew: changes.isNew || hasNewPaths });
-    giveToGroup(etc, Number(execFileSync("id", ["--group", USER], { encoding: "utf8" })));
+    giveToAgents(etc);
+    const user = intendedUserOf(agent);
     for (const dir of written)
-      if (!existsSync(dir)) execFileSync("install", ["-d", "-m750", "-o", USER, "-g", USER, dir]);
+      if (!existsSync(dir)) execFileSync("install", ["-d", "-m750", "-o", user, "-g", user, dir]);
     for (const { file, text } of units)
       if (!existsSync(join(PACKAGED_UNITS, file))) writePublic(join(UNITS, file), text);
     execFileSync("systemctl", ["daemon-reload"]);
@@ -152,14 +164,4 @@ function installDropIn(service: string, text: string): boolean {
   const before = existsSync(path) ? readFileSync(path, "utf8") : text;
   writePublic(path, text);
   return before !== text;
-}
-
-/** The agent's group may read configurations and keys. `join` writes them as root, with any umask. */
-function giveToGroup(dir: string, group: number): void {
-  const names = readdirSync(dir, { recursive: true, encoding: "utf8" }).filter((name) => /^tls\b|\.toml$/.test(name));
-  for (const path of [dir, ...names.map((name) => join(dir, name))]) {
-    const stats = statSync(path);
-    chownSync(path, stats.uid, group);
-    chmodSync(path, (stats.mode & 0o777) | (stats.isDirectory() ? 0o050 : 0o040));
-  }
 }

@@ -1,0 +1,164 @@
+/** Hands host files over: as files for the operator to copy, or with `--ssh` directly to `patina join` on each host. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { AppError, messageOf } from "@patina/base";
+import { type FleetDir, type Machine, type MachineFile, machineFileOf } from "@patina/provisioning";
+import { writeSecret } from "@patina/system";
+import { pc } from "../colours.js";
+import { counted, note } from "../output.js";
+
+export interface SshFlags {
+  readonly ssh?: boolean;
+  readonly sshUser?: string;
+}
+
+export interface FilesFlags extends SshFlags {
+  readonly dir: string;
+  readonly out: string;
+}
+
+/** A line of `sh` that runs as root on a host. It must not contain a single quote. */
+interface Step {
+  readonly what: string;
+  readonly script: string;
+  readonly input?: string | Buffer;
+}
+
+interface Delivery {
+  readonly machine: Machine;
+  readonly file: MachineFile;
+  /** Where the file is written, unless it is delivered. */
+  readonly path: string;
+  /** Runs on the host before it joins. */
+  readonly preparation?: Step | undefined;
+}
+
+/** The exit status of `ssh` when it cannot connect or log in, or loses the connection. */
+const SSH_FAILED = 255;
+const COMMAND_MISSING = 127;
+const SSH_OPTIONS = ["-T", "-o", "ConnectTimeout=20", "-o", "ServerAliveInterval=20"];
+const DEBIAN_MAGIC = "!<arch>\ndebian-binary";
+/** apt reads the package as an unprivileged user. A host that has just booted may still be installing its updates. */
+const INSTALL = [
+  "deb=$(mktemp --suffix=.deb)",
+  'trap "rm -f $deb" EXIT',
+  'cat >"$deb"',
+  'chmod 644 "$deb"',
+  'DEBIAN_FRONTEND=noninteractive apt-get install -qq -o DPkg::Lock::Timeout=120 "$deb"',
+].join(" && ");
+
+/** Throws `bad-request` unless the file is a Debian package. */
+export function installationOf(path: string): Step {
+  const hint = "Name Patina's .deb file. On hosts without apt, install Patina yourself, and leave out --install.";
+  let input: Buffer;
+  try {
+    input = readFileSync(path);
+  } catch (cause) {
+    throw new AppError("bad-request", `--install: ${messageOf(cause)}`, { cause, hint });
+  }
+  if (input.toString("latin1", 0, DEBIAN_MAGIC.length) !== DEBIAN_MAGIC)
+    throw new AppError("bad-request", `--install: ${path} is not a Debian package`, { hint });
+  return { what: "installing the package", script: INSTALL, input };
+}
+
+export async function deliveriesFor(
+  fleet: FleetDir,
+  machines: readonly Machine[],
+  out: string,
+  isRenewed = false,
+): Promise<Delivery[]> {
+  const plan = fleet.read();
+  const deliveries: Delivery[] = [];
+  for (const machine of machines) {
+    const path = join(out, machine.cluster, `${machine.name}.machine`);
+    deliveries.push({ machine, path, file: await machineFileOf(fleet, plan, machine, isRenewed) });
+  }
+  return deliveries;
+}
+
+export async function handOver(
+  fleet: FleetDir,
+  machines: readonly Machine[],
+  flags: FilesFlags,
+  { isRenewed, preparation }: { readonly isRenewed?: boolean; readonly preparation?: Step } = {},
+): Promise<void> {
+  const deliveries = await deliveriesFor(fleet, machines, flags.out, isRenewed);
+  if (flags.ssh === true)
+    return deliver(
+      deliveries.map((it) => ({ ...it, preparation })),
+      flags,
+    );
+  for (const delivery of deliveries) writeHostFile(delivery);
+  note(
+    pc.dim(
+      `${counted(machines.length, "file")} with private keys: run \`patina join FILE\` on each host, then delete them.`,
+    ),
+  );
+}
+
+function writeHostFile({ machine, file, path }: Delivery): void {
+  writeSecret(path, `${JSON.stringify(file)}\n`);
+  process.stdout.write(`${machine.address} ${path}\n`);
+}
+
+/**
+ * Joins one host at a time, because a join may restart the agent. It skips unreachable hosts, but stops at any other failure, since the
+ * same change could break every host. It then writes the files of the hosts that are left, and throws.
+ */
+export async function deliver(deliveries: readonly Delivery[], { sshUser = "root" }: SshFlags): Promise<void> {
+  const left = new Set(deliveries);
+  const failures: AppError[] = [];
+  for (const delivery of deliveries) {
+    const { machine, file, preparation } = delivery;
+    const joining = {
+      what: `joining ${machine.cluster} as ${machine.name}`,
+      script: "patina join -",
+      input: JSON.stringify(file),
+    };
+    const failure =
+      (preparation && (await runOn(machine, sshUser, preparation))) ?? (await runOn(machine, sshUser, joining));
+    if (failure === undefined) left.delete(delivery);
+    else failures.push(failure);
+    if (failure !== undefined && failure.code !== "agent-unreachable") break;
+  }
+  const last = failures.at(-1);
+  if (last === undefined) return;
+  for (const delivery of left) writeHostFile(delivery);
+  const causes = failures.map(({ message }) => `\n  ${message}`).join("");
+  throw new AppError(last.code, `${left.size} of ${counted(deliveries.length, "agent")} did not join:${causes}`, {
+    hint: `${last.hint ?? ""} The fleet's directory has the change, so \`patina fleet renew --ssh\` delivers it again. You can also run \`patina join FILE\` on each host, with the files listed above. They contain private keys, so delete them either way.`,
+  });
+}
+
+/** Returns the failure. The host's output goes to standard error, because scripts read the list of files from standard output. */
+async function runOn(
+  { address }: Machine,
+  user: string,
+  { what, script, input = "" }: Step,
+): Promise<AppError | undefined> {
+  note(`${address}: ${what}`);
+  const command = `${user === "root" ? "" : "sudo -n "}sh -c '${script}'`;
+  const ssh = spawn("ssh", [...SSH_OPTIONS, "-l", user, "--", address, command], {
+    stdio: ["pipe", process.stderr, "inherit"],
+  });
+  ssh.stdin.on("error", () => undefined).end(input); // The exit status tells why ssh has stopped reading.
+  try {
+    await once(ssh, "close");
+  } catch (cause) {
+    return new AppError("config-invalid", `cannot run ssh: ${messageOf(cause)}`, {
+      cause,
+      hint: "Install OpenSSH's client.",
+    });
+  }
+  if (ssh.exitCode === 0) return undefined;
+  if (ssh.exitCode === SSH_FAILED)
+    return new AppError("agent-unreachable", `${address}: the SSH connection failed`, {
+      hint: `Check that \`ssh ${user}@${address}\` works.`,
+    });
+  return new AppError("config-invalid", `${address}: ${what} failed with status ${ssh.exitCode ?? ssh.signalCode}`, {
+    hint:
+      ssh.exitCode === COMMAND_MISSING ? "Install Patina on that host." : "The host's output above shows the cause.",
+  });
+}

@@ -1,0 +1,49 @@
+/** Decides who may read the files in /etc/patina. On a shared host, the worker and the router each get only their own. */
+import { chmodSync, chownSync, existsSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { messageOf, must } from "@patina/base";
+import { type Finding, note } from "../finding.js";
+import { groupsOf, isSharedHost, ROUTER_USER, USER } from "./agent-user.js";
+
+const FOR_AGENTS = /^tls\b|\.toml$/;
+const FOR_THE_ROUTER = /^global\.|^tls\/(global|regions)(\/|$)/;
+/** Both agents pass through these directories. */
+const COMMON = ["", "tls"];
+const [GROUP, OTHERS] = [0o070, 0o007];
+
+/** Lets each agent's group read its configuration and keys. `join` writes them as root, with any umask. */
+export function giveToAgents(etc: string): void {
+  const isShared = isSharedHost();
+  const groupOf = (user: string): number => must(groupsOf(user)[0], `the group of ${user}`);
+  const [workers, routers] = [groupOf(USER), groupOf(isShared ? ROUTER_USER : USER)];
+  const names = readdirSync(etc, { recursive: true, encoding: "utf8" }).filter((name) => FOR_AGENTS.test(name));
+  for (const name of ["", ...names]) {
+    const path = join(etc, name);
+    const stats = statSync(path);
+    let mode = (stats.mode & 0o777) | (stats.isDirectory() ? 0o050 : 0o040);
+    if (isShared && COMMON.includes(name)) mode |= 0o001;
+    // Local settings may contain secrets. Keys are private already, and programs may need the certificates.
+    else if (isShared && name.endsWith(".toml")) mode &= ~OTHERS;
+    chownSync(path, stats.uid, FOR_THE_ROUTER.test(name) ? routers : workers);
+    chmodSync(path, mode);
+  }
+}
+
+/** systemd reads these files as root, so no agent needs access. A group keeps its access unless two agents share the host. */
+export function closeEnvironmentFiles(etc: string, isShared = isSharedHost()): Finding[] {
+  const forbidden = isShared ? GROUP | OTHERS : OTHERS;
+  const names = readdirSync(etc);
+  const clusters = names.flatMap((name) => /^([^.]+)\.toml$/.exec(name)?.[1] ?? []);
+  const paths = clusters.flatMap((cluster) => [join(etc, `${cluster}.env`), join(etc, `${cluster}.register.env`)]);
+  return paths
+    .filter((path) => existsSync(path) && (statSync(path).mode & forbidden) !== 0)
+    .map((path) => {
+      try {
+        chmodSync(path, 0o600);
+        return note("environment", `${path} was open to other users, and is now private`);
+      } catch (thrown) {
+        const text = `${path} is open to other users: ${messageOf(thrown)}`;
+        return { ...note("environment", text), hint: `As its owner, run \`chmod 600 ${path}\`.` };
+      }
+    });
+}

@@ -1,0 +1,71 @@
+/** Installs the registrar's flags and the agent's variables. Both may come from the fleet, but a host's own values take precedence. */
+import { isUtf8 } from "node:buffer";
+import { existsSync, readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { AppError } from "@patina/base";
+import { makeDirectoryDurably, writeSecret } from "@patina/system";
+import { z } from "zod";
+import { type Finding, note } from "../finding.js";
+import { readEnvironmentFile, type Variables } from "./environment-file.js";
+
+/** Whether the host runs a registrar, and whether its flags have just changed. */
+export type RegistrarFlags = "none" | "same" | "new";
+
+export const variablesSchema = z.record(z.string().regex(/^[A-Za-z_]\w*$/), z.string().regex(/^\P{Cc}+$/u));
+
+const FLAGS = "REGISTER_FLAGS=";
+/** Repeats the line that came from the fleet, so that a later change by hand can be told from it. */
+const FROM_FLEET = "# From the fleet: ";
+const BEGIN = "# From the fleet. `patina join` replaces these lines.\n";
+const END = "# This host's own variables go below.\n";
+
+/** `own` are the flags of `join --register`. Without any flags, those of an earlier `join` stay. */
+export function installRegisterFlags(
+  cluster: string,
+  etc: string,
+  own: readonly string[] | undefined,
+  ofFleet?: readonly string[],
+): RegistrarFlags {
+  const path = join(etc, `${cluster}.register.env`);
+  const lines = existsSync(path) ? readFileSync(path, "utf8").split("\n") : [];
+  const before = lines.findLast((line) => line.startsWith(FLAGS));
+  const words = own ?? (before === undefined || lines.includes(FROM_FLEET + before) ? ofFleet : undefined);
+  if (words === undefined) return lines.length === 0 ? "none" : "same";
+  createServicesDir(etc, words);
+  const flags = `${FLAGS}"${words.join(" ")}"`;
+  // The file may also have a token.
+  const others = lines.filter((line) => line !== "" && !line.startsWith(FLAGS) && !line.startsWith(FROM_FLEET));
+  writeSecret(path, [...(own === undefined ? [FROM_FLEET + flags] : []), flags, ...others, ""].join("\n"));
+  return flags === before ? "same" : "new";
+}
+
+/** A missing directory elsewhere may be a volume that is not mounted yet. An empty one in its place would deregister its services. */
+function createServicesDir(etc: string, words: readonly string[]): void {
+  const dir = /--services[ =](\/\S+)/.exec(words.join(" "))?.[1];
+  if (dir !== undefined && resolve(dir).startsWith(`${resolve(etc)}/`)) makeDirectoryDurably(dir);
+}
+
+/** `isNew`: the agent's variables have changed, so it needs a restart. Throws `config-invalid` for a file that it would damage. */
+export function installVariables(path: string, ofFleet: Variables): { isNew: boolean; findings: Finding[] } {
+  const bytes = existsSync(path) ? readFileSync(path) : Buffer.alloc(0);
+  if (!isUtf8(bytes))
+    throw new AppError("config-invalid", `${path} is not UTF-8`, { hint: "Save it as UTF-8, and join again." });
+  const before = bytes.toString();
+  const [begin, end] = [before.indexOf(BEGIN), before.indexOf(END)];
+  const own = begin === -1 || end < begin ? before : before.slice(0, begin) + before.slice(end + END.length);
+  const lines = Object.entries(ofFleet).map(([name, value]) => `${name}="${value.replaceAll(/["\\`$]/g, "\\$&")}"\n`);
+  // systemd takes the last value of a name.
+  const text = lines.length === 0 ? own : BEGIN + lines.join("") + END + own;
+  if (text !== before) writeSecret(path, text);
+  const [old, now] = [
+    readEnvironmentFile(bytes, path).variables,
+    readEnvironmentFile(Buffer.from(text), path).variables,
+  ];
+  const findings = Object.keys(ofFleet)
+    .filter((name) => now[name] !== ofFleet[name])
+    .map((name) => ({
+      ...note("environment", `${path} has its own ${name}, which overrides the fleet's`),
+      hint: "To use the fleet's value, delete the later line and restart the agent.",
+    }));
+  return { isNew: Object.keys({ ...old, ...now }).some((name) => old[name] !== now[name]), findings };
+}

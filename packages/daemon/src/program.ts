@@ -5,7 +5,13 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { AppError, asAppError, messageOf, printableLines } from "@patina/base";
-import { limitHeapGrowth, lowerHelperThreadPriority, readSqlFiles, waitForFarAddresses } from "@patina/system";
+import {
+  limitHeapGrowth,
+  lowerHelperThreadPriority,
+  readSqlFiles,
+  waitForFarAddresses,
+  withPriority,
+} from "@patina/system";
 
 export interface Stoppable {
   stop(): Promise<void>;
@@ -96,6 +102,6 @@ function readArguments(argv: readonly string[]): { configPath: string; exitWithP
 
 function exitWith(error: AppError): void {
   const hint = error.hint === undefined ? "" : `\n  ${error.hint}`;
-  process.stderr.write(printableLines(`${error.code}: ${error.message}${hint}\n`));
+  process.stderr.write(withPriority("error", printableLines(`${error.code}: ${error.message}${hint}\n`)));
   process.exit(CONFIG_CODES.has(error.code) ? EXIT_CONFIG : EXIT_FAILED);
 }

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, ERRORS } from "@patina/base";
 import { monotonicMs } from "@patina/system";
+import type { Say } from "./say.js";
 
 const RETRY_AFTER_MS = 1000;
 const LOG_EVERY_MS = 60_000;
@@ -12,11 +13,7 @@ const ABSENT =
 const SILENT = /^(timeout after|no connection within) /;
 
 /** Repeats `ask` for as long as the agent is away or not ready, and throws any other error. Undefined after `stop`. */
-export async function waitForAgent<T>(
-  ask: () => Promise<T>,
-  say: (text: string) => void,
-  stop: AbortSignal,
-): Promise<T | undefined> {
+export async function waitForAgent<T>(ask: () => Promise<T>, say: Say, stop: AbortSignal): Promise<T | undefined> {
   for (let saidAtMs = -Infinity; !stop.aborted;) {
     try {
       const answer = await ask();
@@ -24,7 +21,7 @@ export async function waitForAgent<T>(
     } catch (thrown) {
       if (!isTemporary(thrown)) throw thrown;
       if (monotonicMs() - saidAtMs >= LOG_EVERY_MS) {
-        say(`waiting for the agent: ${asAppError(thrown).message}`);
+        say(`waiting for the agent: ${asAppError(thrown).message}`, "warning");
         saidAtMs = monotonicMs();
       }
     }

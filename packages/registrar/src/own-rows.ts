@@ -4,6 +4,7 @@ import { asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { FAILING_TAG, NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { isRefusal } from "./refusal.js";
+import type { Say } from "./say.js";
 
 export type Row = Readonly<Record<"app" | "state" | "address" | "tags" | "meta", string>>;
 /** By the id without its prefix. */
@@ -67,11 +68,7 @@ export class OwnRows {
    * Writes what differs, and deletes the other rows. It awaits `onNoneStale` as soon as no started row misleads a client, and before it
    * writes any other. A refused row holds up no other: it is returned as a problem. Throws if the agent is unavailable.
    */
-  async write(
-    wanted: ReadonlyMap<string, Row>,
-    say: (text: string) => void,
-    onNoneStale?: () => Promise<void>,
-  ): Promise<string[]> {
+  async write(wanted: ReadonlyMap<string, Row>, say: Say, onNoneStale?: () => Promise<void>): Promise<string[]> {
     const { columns, rows } = await this.read();
     await this.#guard?.(columns);
     const [ending, moving, others]: [Change[], Change[], Change[]] = [[], [], []];
@@ -105,7 +102,7 @@ export class OwnRows {
   }
 
   /** Returns the problems. */
-  async #inBatches(changes: readonly Change[], size: number, say: (text: string) => void): Promise<string[]> {
+  async #inBatches(changes: readonly Change[], size: number, say: Say): Promise<string[]> {
     const problems: string[] = [];
     for (let at = 0; at < changes.length; at += size) {
       const batch = changes.slice(at, at + size);

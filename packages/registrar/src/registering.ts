@@ -20,6 +20,7 @@ import { OwnRows, type StoredRows } from "./own-rows.js";
 import { Registrar } from "./registrar.js";
 import { forgetState } from "./state-file.js";
 import { WorkerAddress } from "./worker-address.js";
+import type { Say } from "./say.js";
 
 export interface Worker {
   /** Of the worker's own agent. */
@@ -29,7 +30,7 @@ export interface Worker {
   /** The operator has named the host, so it does not follow the agent's. */
   readonly isHostFixed: boolean;
   readonly stateDir: string;
-  readonly say: (text: string) => void;
+  readonly say: Say;
 }
 
 export interface Sources {

@@ -12,6 +12,7 @@ import type { OwnRows, Row, StoredRows } from "./own-rows.js";
 import { serviceOfRow } from "./unlisted-row.js";
 import { failsBy, type Reason, reasonText, steadyReason, type Verdict, verdictOn } from "./verdict.js";
 import type { WorkerPlace } from "./worker-address.js";
+import type { Say } from "./say.js";
 
 export interface RegistrarOptions {
   readonly name: SourceName;
@@ -25,7 +26,7 @@ export interface RegistrarOptions {
   readonly isOnlyPassing: boolean;
   /** True for an error that ends the registrar. After any other, it tries again. */
   readonly isFatal?: (thrown: unknown) => boolean;
-  readonly say: (text: string) => void;
+  readonly say: Say;
 }
 
 /** A deploy causes several events for each container. */
@@ -59,7 +60,8 @@ export class Registrar {
     stop.addEventListener("abort", this.wake);
     let failed: string | undefined;
     const renewing = lease.run(stop, (failure) => {
-      if (failure !== undefined && failure !== failed) say(`cannot vouch for the rows ${rows.pattern}: ${failure}`);
+      if (failure !== undefined && failure !== failed)
+        say(`cannot vouch for the rows ${rows.pattern}: ${failure}`, "warning");
       if (failure !== undefined) this.wake(); // An agent that was away may come back with other rows.
       failed = failure;
     });
@@ -74,7 +76,7 @@ export class Registrar {
         const problem = `the rows stay as they are, and nothing vouches for them: ${messageOf(thrown)}`;
         [problems, pauseMs] = [new Set([problem]), RETRY_AFTER_MS];
       }
-      for (const problem of problems) if (!said.has(problem)) say(problem);
+      for (const problem of problems) if (!said.has(problem)) say(problem, "warning");
       said = problems;
       await delay(pauseMs, undefined, { signal }).catch(() => undefined); // Something has changed.
     }

@@ -32,6 +32,9 @@ export function unmapped(ip: string): string {
   return ip.startsWith("::ffff:") && ip.includes(".") ? ip.slice("::ffff:".length) : ip;
 }
 
+const LOW_PORT_HINT =
+  "A port below 1024 needs CAP_NET_BIND_SERVICE, which Patina's units grant: see ops/guide/operate/resolvers.md#port-53.";
+
 /** Explains why a listener cannot use its address. */
 export function listenError(thrown: NodeJS.ErrnoException, what: string, address: string): AppError {
   if (thrown.code === "EADDRINUSE") {
@@ -42,6 +45,6 @@ export function listenError(thrown: NodeJS.ErrnoException, what: string, address
   }
   return new AppError("config-invalid", `${what} cannot listen on ${address}: ${thrown.message}`, {
     cause: thrown,
-    hint: "Use an address of this host.",
+    hint: thrown.code === "EACCES" && /:\d+$/.test(address) ? LOW_PORT_HINT : "Use an address of this host.",
   });
 }

@@ -1,5 +1,5 @@
 /**
- * The variables with which a host tells all its programs about its proxy and its authorities. They are read here and not passed down, since
+ * The variables with which a host tells all its programs about its proxy, its authorities and its journal. They are read here and not passed down, since
  * the processes that take and drill checkpoints need them too, and a caller that forgot them would bypass the proxy.
  */
 const NAMES = [
@@ -15,6 +15,7 @@ const NAMES = [
   "SSL_CERT_FILE",
   "SSL_CERT_DIR",
   "NODE_EXTRA_CA_CERTS",
+  "JOURNAL_STREAM",
 ] as const;
 
 export type HostSettings = Readonly<Partial<Record<(typeof NAMES)[number], string | undefined>>>;

@@ -34,6 +34,7 @@ export { limitHeapGrowth } from "./heap-growth.js";
 export { lowerHelperThreadPriority, lowerThreadPriority } from "./threads/thread-priority.js";
 export { hostAuthorities } from "./host-authorities.js";
 export { type HostSettings, hostSettings } from "./host-settings.js";
+export { type Priority, withPriority } from "./journal.js";
 export { addressesOfName, interfaceAddresses, OwnAddresses, sourceTowards } from "./own-addresses.js";
 export { whyUnreachable } from "./reachable.js";
 export { giveWay, inSlices, SLICE_MS, Slices } from "./slices.js";

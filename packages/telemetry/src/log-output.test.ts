@@ -1,10 +1,12 @@
-/** A process whose log cannot be written. It runs the built file. */
+/** Where a process writes its log, and what happens if it cannot. These tests run the built file. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, openSync } from "node:fs";
+import { closeSync, fstatSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { needsLinux } from "@patina/base/testing";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 
 function program(code: string): string[] {
   const start = `const log = (await import("${new URL("../dist/log.js", import.meta.url).href}")).createLogger("info", "a");`;
@@ -32,4 +34,19 @@ test("a pipe that nobody reads does not hold the process, and a later line count
   const last = lines.pop() ?? "";
   expect(JSON.parse(last)).toMatchObject({ linesLost: 5000 - lines.length, msg: "last \u009b" });
   expect(last).not.toContain("\u009b");
+});
+
+test("lines have a priority only on the stream that systemd names as the journal", () => {
+  const dir = mkdtempSync(join(tmpdir(), "patina-log-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const journal = openSync(join(dir, "journal"), "w");
+  const { dev, ino } = fstatSync(journal, { bigint: true });
+  const env = { JOURNAL_STREAM: `${dev}:${ino}` };
+  const args = program(
+    `log.level = "debug"; for (const level of ["debug", "info", "warn", "error", "fatal"]) log[level]("a\\u2028b");`,
+  );
+  spawnSync(process.execPath, args, { env, stdio: ["ignore", "ignore", journal] });
+  closeSync(journal);
+  expect(readFileSync(join(dir, "journal"), "utf8").match(/<\d>./g)).toEqual(["<7>{", "<6>{", "<4>{", "<3>{", "<2>{"]);
+  expect(spawnSync(process.execPath, args, { env, encoding: "utf8" }).stderr).toMatch(/^(\{"level"[^\n<]+\n){5}$/);
 });

@@ -1,8 +1,12 @@
 /** Writes log lines to standard error. A full disk or a reader that has stopped costs lines, never the agent. */
 import { printableJson } from "@patina/base";
+import { type Priority, withPriority } from "@patina/system";
 
 /** Lines that wait for a slow reader. Further ones are dropped, and counted in the next line that is written. */
 export const logLimits = { waitingBytesMax: 1 << 20 } as const;
+
+/** By pino's level, which begins each line. Lower levels are for debugging. */
+const PRIORITIES: Readonly<Record<string, Priority>> = { 30: "info", 40: "warning", 50: "error", 60: "critical" };
 
 let lost = 0;
 
@@ -15,7 +19,9 @@ export function writeLogLine(line: string): void {
   }
   const before = lost;
   lost = 0;
-  stderr.write(printableJson(before === 0 ? line : `{"linesLost":${before},${line.slice(1)}`), (error) => {
+  const priority = PRIORITIES[/^\{"level":(\d+)/.exec(line)?.[1] ?? ""] ?? "debug";
+  const text = printableJson(before === 0 ? line : `{"linesLost":${before},${line.slice(1)}`);
+  stderr.write(withPriority(priority, text), (error) => {
     if (error) lost += before + 1;
   });
 }

@@ -19,6 +19,7 @@ import { userOfUnit } from "../hosts/agent-user.js";
 import { agentServiceOf, hasSystemd, USUAL } from "../hosts/systemd.js";
 import type { Trial } from "./directory-store.js";
 import { attempt, type Finding, note } from "../finding.js";
+import { checkSecrets } from "./open-secrets.js";
 import { checkAddress, checkOwnName, checkSeeds, checkStore, otherSeeds } from "./surroundings.js";
 import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.js";
 
@@ -74,6 +75,7 @@ export async function checkAgent(
   const data = parts(z.looseObject({ node_dir: shape.node_dir }));
   if (data !== undefined) await add("data directory", async () => checkDataDir(data.node_dir, credentials));
   const store = parts(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
+  if (purpose === "check") findings.push(...checkSecrets(file, store?.checkpoint?.key_file));
   if (store !== undefined) {
     const release = actAs(credentials);
     const isKnown = members !== undefined && (members.gossip.tls === undefined || credentials !== undefined);

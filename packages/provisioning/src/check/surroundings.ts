@@ -15,7 +15,7 @@ import {
 import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
 import { openStore, type Patience, storeLocationOf } from "@patina/recovery";
-import { addressesOfName, isLoopback, parseAddress, whyUnreachable } from "@patina/system";
+import { addressesOfName, isLoopback, listenError, parseAddress, whyUnreachable } from "@patina/system";
 import { checkDirectoryStore, type Trial } from "./directory-store.js";
 import { type Finding, note, problem } from "../finding.js";
 
@@ -33,9 +33,8 @@ export async function checkAddress(key: string, address: string): Promise<readon
   if (thrown === undefined) return [];
   if (thrown.code === "EADDRINUSE")
     return [note("addresses", `${key}: ${address} is in use: the agent, or another program`)];
-  return [
-    problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, "Use an address of this host."),
-  ];
+  const { hint } = listenError(thrown, key, address);
+  return [problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, hint)];
 }
 
 /** Patina works around a name that leads to loopback here, but other programs of this host may not. */

@@ -4,6 +4,7 @@ import { bootId, systemNow } from "@patina/system";
 import { StateFile, type StatePlace } from "../state-file.js";
 import { EXPIRED } from "./running-check.js";
 import type { Result } from "./tally.js";
+import type { Say } from "../say.js";
 
 /** A report that only moves its deadline is written this much later, together with others. */
 const SAVE_AFTER_MS = 1000;
@@ -17,12 +18,12 @@ export class TtlReports {
   readonly #file: StateFile<{ boot: string; reports: [string, Report][] }>;
   readonly #boot = bootId() ?? "";
   readonly #reports: Map<string, Report>;
-  readonly #say: (text: string) => void;
+  readonly #say: Say;
   #saving: NodeJS.Timeout | undefined;
   #hasFailed = false;
 
   /** Throws `config-invalid`. */
-  constructor(place: StatePlace, say: (text: string) => void) {
+  constructor(place: StatePlace, say: Say) {
     this.#file = new StateFile(place, "reports");
     this.#say = say;
     const { boot, reports = [] } = this.#file.read() ?? {};
@@ -62,7 +63,7 @@ export class TtlReports {
       this.#file.write({ boot: this.#boot, reports: [...this.#reports] });
       this.#hasFailed = false;
     } catch (thrown) {
-      if (!this.#hasFailed) this.#say(`a restart will lose the reports of TTL checks: ${messageOf(thrown)}`);
+      if (!this.#hasFailed) this.#say(`a restart will lose the reports of TTL checks: ${messageOf(thrown)}`, "warning");
       this.#hasFailed = true;
     }
   }

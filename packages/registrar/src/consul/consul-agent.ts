@@ -9,6 +9,7 @@ import type { StatePlace } from "../state-file.js";
 import type { CatalogRelay } from "./catalog-relay.js";
 import { registrationRoutes } from "./registration-routes.js";
 import { Registrations } from "./registrations.js";
+import type { Say } from "../say.js";
 
 export interface ConsulAgentOptions {
   readonly address: string;
@@ -16,7 +17,7 @@ export interface ConsulAgentOptions {
   readonly catalog: CatalogRelay;
   readonly place: StatePlace;
   readonly self: Self;
-  readonly say: (text: string) => void;
+  readonly say: Say;
 }
 
 export class ConsulAgent implements Source {
@@ -50,7 +51,7 @@ export class ConsulAgent implements Source {
       try {
         if (registrations.deregister(id)) onChanged();
       } catch (thrown) {
-        say(`${id} stays registered: ${messageOf(thrown)}`);
+        say(`${id} stays registered: ${messageOf(thrown)}`, "warning");
       }
     });
     const app = registrationRoutes({ registrations, health, self, onChanged }, ({ req }) => {

@@ -7,6 +7,7 @@ import type { ApiPlace } from "./api-server.js";
 import { type Failure, Followed } from "./followed.js";
 import { type Origin, ORIGIN_KEY } from "./origin.js";
 import { APP_LABEL, listingOf, type Service, serviceSchema, type Slice, sliceSchema, WEIGHT_KEY } from "./slices.js";
+import type { Say } from "../say.js";
 
 /** An API server restarts in less. After this time without it, nothing vouches for the pods, and the agents keep them for a while. */
 const BLIND_MS_MAX = 60_000;
@@ -17,7 +18,7 @@ const FORBIDDEN_RETRY_MS = 60_000;
 
 export class Cluster implements Source {
   readonly #place: ApiPlace;
-  readonly #say: (text: string) => void;
+  readonly #say: Say;
   readonly #slices: Followed<Slice>;
   readonly #services: Followed<Service>;
   #hasListed = false;
@@ -26,7 +27,7 @@ export class Cluster implements Source {
   #endWeighing = (): void => undefined;
   readonly #weighing = new Promise<void>((resolve) => (this.#endWeighing = resolve));
 
-  constructor(place: ApiPlace, say: (text: string) => void) {
+  constructor(place: ApiPlace, say: Say) {
     this.#place = place;
     this.#say = say;
     const group = "/apis/discovery.k8s.io/v1";
@@ -65,7 +66,8 @@ export class Cluster implements Source {
       tell();
     };
     const onFailed = (failure: Failure, before: Failure | undefined): undefined => {
-      if (before === undefined && this.#hasListed) this.#say(`listing the EndpointSlices again: ${failure.reason}`);
+      if (before === undefined && this.#hasListed)
+        this.#say(`listing the EndpointSlices again: ${failure.reason}`, "warning");
       this.#endFirstTry();
       if (isBlind(failure)) tell();
     };
@@ -80,7 +82,7 @@ export class Cluster implements Source {
     const onFailed = ({ isForbidden, reason }: Failure, before: Failure | undefined): number | undefined => {
       if (!isForbidden) return undefined;
       if (before?.isForbidden !== true)
-        this.#say(`the annotation ${WEIGHT_KEY} is not read, but a label of that name is: ${reason}`);
+        this.#say(`the annotation ${WEIGHT_KEY} is not read, but a label of that name is: ${reason}`, "warning");
       this.#endWeighing();
       return FORBIDDEN_RETRY_MS;
     };

@@ -1,0 +1,69 @@
+/** Under real systemd, Patina's units behave like other services: in the journal, at a reload, and in their confinement. */
+import { needsSystemdHosts, type SystemdHost, SystemdHosts } from "@patina/testkit";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+
+/** The first run downloads Debian. */
+const LONG_MS = 1_200_000;
+const SOON = { timeout: 60_000, interval: 500 };
+const [AGENT, DRAIN] = ["patina-regional@iad", "patina-drain@iad"];
+const ASK = "curl --silent --fail --unix-socket /var/lib/patina/iad/api.sock http://localhost";
+
+describe("a worker's units", { ...needsSystemdHosts(), timeout: LONG_MS }, () => {
+  let hosts: SystemdHosts | undefined;
+  let host: SystemdHost;
+  const pid = async (): Promise<string> => host.run(`systemctl show --value --property MainPID ${AGENT}`);
+  const configure = async (input: string): Promise<string> => host.run("cat >/etc/patina/iad.local.toml", { input });
+  const logged = (flags: string) => async (): Promise<string> => host.run(`journalctl --output cat ${flags}`);
+
+  beforeAll(async () => {
+    hosts = await SystemdHosts.start(["iad-1"]);
+    host = hosts.host("iad-1");
+    await host.run(`mkdir /srv/services && echo 'name = "web"' >/srv/services/web.toml
+      patina fleet init iad
+      patina fleet add iad iad-1 --address ${host.address}
+      patina join iad-1.machine --register '--services /srv/services'`);
+  }, LONG_MS);
+  afterAll(async () => hosts?.stop());
+
+  test("a reload returns when the new configuration applies, and refuses a wrong one", async () => {
+    const before = await pid();
+    await configure("nonsense = true\n");
+    expect((await host.attempt(`systemctl reload ${AGENT}`)).status).toBe(1);
+    expect(await pid()).toBe(before);
+    await expect.poll(logged(`--unit ${AGENT}`), SOON).toContain("nonsense");
+
+    await configure('[dns]\naddress = "127.0.0.1:53"\ndomain = "patina.internal"\n');
+    expect(await host.run(`systemctl reload ${AGENT}\nss --udp --listening --numeric`)).toContain("127.0.0.1:53 ");
+    expect(await logged(`--unit ${AGENT}`)()).not.toContain("Failed with result");
+    await expect.poll(async () => host.run(`${ASK}/v1/workers/iad-1`), SOON).toContain('"out":null');
+  });
+
+  test("outside the unit, the check says what port 53 needs", async () => {
+    const env = { PATINA__DNS__ADDRESS: "127.0.0.2:53", PATINA__DNS__DOMAIN: "patina.internal" };
+    const check = "setpriv --reuid patina --regid patina --init-groups patina config check /etc/patina/iad.toml";
+    expect((await host.attempt(`cd / && ${check}`, { env })).stdout).toContain("CAP_NET_BIND_SERVICE");
+  });
+
+  test("the check names an environment file that others can read", async () => {
+    await host.run(
+      "chmod o+x /etc/patina && echo AWS_SECRET_ACCESS_KEY=dummy | install -m 644 /dev/stdin /etc/patina/iad.env",
+    );
+    expect(await host.run("patina config check /etc/patina/iad.toml")).toContain("chmod 600 /etc/patina/iad.env");
+  });
+
+  test("the confined drain unit drains and resumes", async () => {
+    await host.run(`systemd-analyze security --threshold=30 ${DRAIN}`);
+    expect(await host.run(`systemctl stop ${DRAIN} && ${ASK}/v1/workers/iad-1`)).toContain('"out":"shut-down"');
+    await host.run(`systemctl start ${DRAIN}`);
+    await expect.poll(async () => host.run(`${ASK}/v1/workers/iad-1`), SOON).toContain('"out":null');
+  });
+
+  test("the journal has each line under its program's name and its priority", async () => {
+    await host.run("echo broken >/etc/patina/tls/iad/keyring.json");
+    await expect.poll(logged("-t patina-regional -p warning"), SOON).toMatch(/^\{"level":40.*security files/m);
+    expect(await logged("-t patina-regional -p warning")()).not.toContain('"level":30');
+    await host.attempt(`systemctl restart ${AGENT} || systemctl stop ${AGENT}`);
+    await expect.poll(logged("-t patina-regional -p err"), SOON).toMatch(/^config-invalid: /m);
+    await expect.poll(logged("-t patina-register -p warning"), SOON).toContain("cannot vouch");
+  });
+});

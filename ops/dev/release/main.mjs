@@ -1,12 +1,13 @@
 /**
  * `npm run release [-- STEP…]` builds the packages into release/ and tries them. Without a step it does all of them, which needs root,
- * debootstrap, dpkg-dev, Podman and QEMU. A Node release, such as `26`, is a step that runs the tour on it.
+ * debootstrap, dpkg-dev, lintian, Podman and QEMU. A Node release, such as `26`, is a step that runs the tour on it.
  */
 import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
+import { layOutDebian, packDebian } from "./debian.mjs";
 import { fetchNode, NODES, prepareNode } from "./nodes.mjs";
-import { CHECKSUMS, layOutDebian, packDebian, packNpm, writeChecksums } from "./packages.mjs";
+import { CHECKSUMS, packNpm, writeChecksums } from "./packages.mjs";
 import { out, root, run, say } from "./run.mjs";
 import { tryArm64 } from "./try-arm64.mjs";
 import { tryImage } from "./try-image.mjs";
@@ -28,6 +29,7 @@ const STEPS = new Map([
   ["git-global", (dir) => tryGlobal(`git+file://${root}`, dir)],
   ["macos", (dir) => tryLikeMacos(dir)],
   ["deb", async () => say(`ok   ${packDebian(await debianTree(), 1, out)}`)],
+  ["lintian", lintDebian],
   ["chroot", tryDebian],
   [
     "systemd",
@@ -69,6 +71,11 @@ function debian(name, packages = "passwd") {
     renameSync(`${bare}.new`, bare);
   }
   return bare;
+}
+
+async function lintDebian(dir) {
+  const printed = run("lintian", ["--allow-root", "--fail-on=error", packDebian(await debianTree(), 1, dir)]);
+  say(`${printed}\nok   lintian finds no error without an override`.trimStart());
 }
 
 async function tryDebian(dir) {

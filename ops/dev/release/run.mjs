@@ -1,10 +1,11 @@
 /** Runs the programs that build and try a release. */
 import { execFileSync } from "node:child_process";
-import { mkdirSync } from "node:fs";
+import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 export const root = fileURLToPath(new URL("../../..", import.meta.url));
+export const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 /** Has the packages, and the downloads that the next run can use again. */
 export const out = join(root, "release");
 mkdirSync(out, { recursive: true });

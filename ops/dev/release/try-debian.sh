@@ -10,6 +10,8 @@ start() {
 }
 
 dpkg --install /1.deb
+[[ -d /etc/patina && -z $(dpkg --verify patina) ]]
+[[ $(find /usr/lib/patina/package -name '*.node' ! -name LICENSE.node | wc -l) == 1 ]]
 cd /root
 patina fleet init iad
 patina fleet add iad one --address 127.0.0.1

@@ -1,0 +1,34 @@
+/** Lays out Patina with its own Node for one processor. The Debian package and the archives have these same files. */
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { run } from "./run.mjs";
+
+export const SQLITE_BINARIES = "node_modules/better-sqlite3/prebuilds";
+/** Parts of the npm package that no program loads. The bundled Node uses the prebuilt SQLite, so nothing is ever compiled. */
+const UNUSED = [
+  "native",
+  ...["deps", "src", "binding.gyp"].map((name) => `node_modules/better-sqlite3/${name}`),
+  ...["node-addon-api", "pino/bin.js", "pino/index.html"].map((name) => `node_modules/${name}`),
+  ...["dist-types", "test", "benchmarks", ".*"].map((name) => `node_modules/*/${name}`),
+];
+
+/** `packed` is the npm package, and `node` the directory of a release of Node for the processor `arch`. */
+export function layOutPrograms(packed, node, arch, dir) {
+  mkdirSync(dir, { recursive: true });
+  const unused = UNUSED.map((path) => `--exclude=package/${path}`);
+  run("tar", ["-xzf", packed, "-C", dir, "--strip-components=1", ...unused]);
+  for (const name of readdirSync(join(dir, SQLITE_BINARIES)))
+    if (name !== `linux-${arch}.node`) rmSync(join(dir, SQLITE_BINARIES, name));
+  cpSync(join(node, "bin/node"), join(dir, "node"));
+  cpSync(join(node, "LICENSE"), join(dir, "ops/bundle/LICENSE.node"));
+  const { version } = JSON.parse(readFileSync(join(node, "package.json"), "utf8"));
+  addNodeTo(join(dir, "ops/bundle/sbom.cdx.json"), version.replace(/^v/, ""));
+}
+
+function addNodeTo(list, release) {
+  const document = JSON.parse(readFileSync(list, "utf8"));
+  const purl = `pkg:generic/node@${release}`;
+  document.components.push({ type: "platform", "bom-ref": purl, name: "node", version: release, purl });
+  document.dependencies[0].dependsOn.push(purl);
+  writeFileSync(list, `${JSON.stringify(document, undefined, 2)}\n`);
+}

@@ -7,6 +7,7 @@ import { Routers } from "./routers/routers.js";
 import { BorderDriver } from "./border/border-driver.js";
 import { regionalConfigSchema } from "./config.js";
 import * as features from "./features.js";
+import { appClasses } from "./machines/app-list.js";
 import { Detail } from "./machines/detail.js";
 import { silentNodesIn } from "./machines/silent-nodes.js";
 import { openWorkerView } from "./placement/worker-view.js";
@@ -70,6 +71,12 @@ await runProgram({
         routers: () => routers.inOrder(daemon.nodeId),
         followCatalog,
         knownHurt,
+        standalone: {
+          isStandalone,
+          isWholeFleet: () => routers.isWholeFleet,
+          appClasses: async () => appClasses(daemon, detail),
+          location: config.location,
+        },
         isSwitchedOff: () => false,
       };
       workers.start();

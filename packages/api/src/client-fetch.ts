@@ -37,6 +37,9 @@ export async function trustingFetch(url: string, init: RequestInit): Promise<Res
   const isWhole = typeof init.body === "string" || init.body instanceof Uint8Array;
   const body = isWhole ? Buffer.from(init.body as string) : (stream ?? undefined);
   const sending = { method, headers: Object.fromEntries(headers), body, signal: init.signal ?? undefined };
+  const socketPath = socketOf(way);
+  if (socketPath !== undefined)
+    return (await send(plain, url.replace(origin, "http://localhost"), { ...sending, socketPath })).toResponse();
   return (await send(connectionsTo(way), way === origin ? url : url.replace(origin, way), sending)).toResponse();
 }
 
@@ -57,7 +60,7 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
     const named = apis.find((it) => url.startsWith(`${it}/`)) ?? "";
     const [api, path] = [wayTo(named), url.slice(named.length)];
     const signed = await sign?.({ method, path, body: body ?? new Uint8Array() });
-    const socketPath = /^unix:(.+)/.exec(api)?.[1];
+    const socketPath = socketOf(api);
     if (socketPath !== undefined)
       return { way: plain, to: `http://localhost${path}`, authorization: signed, socketPath };
     const authorization = signed ?? (await currentIdentity()?.authorize(api));
@@ -79,6 +82,10 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
     const answer: Pick<Response, "status" | "ok" | "text"> = await sendFollowing(way, to, sending);
     return answer as Response; // The calls read no other member than `Answered` has.
   };
+}
+
+function socketOf(api: string): string | undefined {
+  return /^unix:(.+)/.exec(api)?.[1];
 }
 
 /** A proxy before the agents may redirect. As with `fetch`, another origin gets no credential, and no write becomes a GET in silence. */

@@ -23,10 +23,22 @@ export interface RegionalContext extends AgentContext {
   readonly knownHurt?: () => Answer<Api["listHurtApps"]> | undefined;
   /** At a worker, the URLs of the routers, the best first. */
   readonly routers?: () => readonly string[];
+  /** At a worker: what it needs to answer for a fleet without routers. */
+  readonly standalone?: StandaloneRegion;
   /** All machines of the fleet at a router, and of its region at a worker. The first call begins to follow them. */
   readonly followCatalog: () => FollowedCatalog;
   /** Whether an operator has used `patina switch` on this name. Only routers have switches. */
   readonly isSwitchedOff: (name: string) => boolean;
+}
+
+export interface StandaloneRegion {
+  /** Whether the operator has declared the region standalone. This ends when the worker learns of routers. */
+  readonly isStandalone: () => boolean;
+  /** Whether its peers confirm that, and this worker's copy is current. Only then is an answer complete. */
+  readonly isWholeFleet: () => boolean;
+  /** The class of each app that callers can ask for. */
+  readonly appClasses: () => Promise<ReadonlyMap<string, string>>;
+  readonly location: { readonly lat: number; readonly lon: number } | undefined;
 }
 
 export interface FollowedCatalog {

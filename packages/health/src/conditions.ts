@@ -157,18 +157,19 @@ function ofStore({ cluster, backup, waiting, pendingRestore, unstartedRestore }:
 }
 
 /** What limits the observer's view. */
-function ofObserver({ cluster, storeFailure, refusal, ownEnding, unreached }: ClusterFacts): Found[] {
+function ofObserver({ cluster, storeFailure, refusal, ownEnding, unreached, partialView }: ClusterFacts): Found[] {
   const source = unreached?.seenBy === undefined ? "unknown" : `as ${unreached.seenBy} sees it`;
+  const why = unreached?.isUnasked === true ? "cannot be asked through a local socket" : "this host cannot reach";
   const unread = `the store of ${cluster} cannot be read from here, so only its agents' logs say whether they wait`;
   const unchecked = `${cluster} refuses this credential, so only the readiness of its agents is checked`;
   return [
+    ...given("partial-view", partialView && `other regions may be missing from this report, because ${partialView}`),
     ...given("unread-store", storeFailure && `${unread}: ${storeFailure}`),
     ...given("unchecked-cluster", refusal && `${unchecked}: ${refusal}`),
     ...given("expiring-clients", ownEnding && `${cluster}: ${ownEnding}`),
     ...given(
       "unreached-agents",
-      unreached &&
-        `${cluster} has ${count(unreached.agents, "agent")} that this host cannot reach, so their state is ${source}`,
+      unreached && `${cluster} has ${count(unreached.agents, "agent")} that ${why}, so their state is ${source}`,
     ),
   ];
 }

@@ -86,8 +86,14 @@ export interface ClusterFacts {
   readonly refusal?: string | undefined;
   /** In words, that the observer's own certificate ends soon. */
   readonly ownEnding?: string | undefined;
-  /** Agents that the observer cannot reach, and whose view it has instead. */
-  readonly unreached?: { readonly agents: number; readonly seenBy: string | undefined } | undefined;
+  /** Agents that the observer cannot reach, or has not asked because it uses a local socket, and whose view it has instead. */
+  readonly unreached?:
+    | { readonly agents: number; readonly seenBy: string | undefined; readonly isUnasked?: boolean }
+    | undefined;
+  /** The hosts of this cluster on which a router runs. Undefined if the observer cannot tell. */
+  readonly routerHosts?: readonly string[] | undefined;
+  /** Of the global tier: why the observer may not see all regions. */
+  readonly partialView?: string | undefined;
   /** Agents that answer although they were revoked. */
   readonly revoked?: readonly string[];
   /** Members that gossip does not know, each with the command that removes it. */
@@ -98,6 +104,6 @@ export interface ClusterFacts {
 
 export interface FleetFacts {
   readonly clusters: readonly ClusterFacts[];
-  /** From a router. */
+  /** From a router, or from a worker of a standalone fleet. */
   readonly hurt?: HurtApps | undefined;
 }

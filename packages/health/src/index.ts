@@ -12,4 +12,5 @@ export { causeText, judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
 export { isSupported } from "./releases.js";
 export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
+export { routerHostsAmong } from "./router-placement.js";
 export { ago, backlogText, count, duration, number, someOf } from "./words.js";

@@ -5,6 +5,7 @@ import { conditionsOf } from "./conditions.js";
 import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type HurtApps } from "./facts.js";
 import { agreeing, APPS, type Finding, findingOf } from "./finding.js";
 import { type FindingName, kindOf, KINDS } from "./kinds.js";
+import { ofRouterPlacement } from "./router-placement.js";
 import { count, someOf } from "./words.js";
 
 const CAUSES_NAMED_MAX = 3;
@@ -25,7 +26,7 @@ export function judgeFleet({ clusters, hurt }: FleetFacts): Finding[] {
     });
   });
   const names = clusters.map(({ cluster }) => cluster);
-  const causes = byCause([...clusters.flatMap(conditionsOf), ...uncounted], names);
+  const causes = byCause([...clusters.flatMap(conditionsOf), ...uncounted, ...ofRouterPlacement(clusters)], names);
   return [...apps, ...causes.sort((a, b) => rankOf(a) - rankOf(b) || placeOf(a) - placeOf(b))];
 }
 

@@ -37,6 +37,7 @@ export interface Report {
     readonly agents?: number | undefined;
   }[];
   readonly checkpoints: Backup | null;
+  readonly routerHosts?: readonly string[] | undefined;
 }
 
 /** A router's summary of a region. */
@@ -64,7 +65,10 @@ export function reportedIn({ version, findings, warnings = [], problems = [] }: 
   return version === undefined || isSupported(version) ? own : [oldRelease(version), ...own];
 }
 
-export function factsOfReport(cluster: string, { by, workers, unwell, notices, checkpoints }: Report): ClusterFacts {
+export function factsOfReport(
+  cluster: string,
+  { by, workers, unwell, notices, checkpoints, routerHosts }: Report,
+): ClusterFacts {
   const ailing = Object.entries(STATES).flatMap(([tile, state]): AgentFacts[] => {
     const named =
       unwell?.filter((it) => it.state === tile).map(({ worker, ...rest }) => ({ ...rest, name: worker, state })) ?? [];
@@ -91,7 +95,7 @@ export function factsOfReport(cluster: string, { by, workers, unwell, notices, c
     );
   // Every supported release sends `unwell`.
   if (unwell === undefined) reporting.push({ name: by, state: "running", reported: [oldRelease()] });
-  return { cluster, agents: [...ailing, ...reporting], backup: checkpoints ?? undefined };
+  return { cluster, agents: [...ailing, ...reporting], backup: checkpoints ?? undefined, routerHosts };
 }
 
 /** The last report of a region that has fallen silent since is history, and proves nothing about its agents now. */

@@ -12,7 +12,7 @@ import { expectedNameAt, type Identity, useIdentity } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
 import { clientNameOf, clientUri, type KeyPair, signIdentity } from "@patina/security";
 import { decodePem, systemNow } from "@patina/system";
-import type { Fleet } from "./fleet-file.js";
+import { type Fleet, isLocalSocket } from "./fleet-file.js";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -30,6 +30,22 @@ export function useCaller({ regions, global, identity }: Fleet, env: Environment
   useIdentity(caller);
   // At the first request, the same error would look like an agent that is down.
   if ([...clusters.keys()].some((api) => api.startsWith("https:"))) caller?.authorities();
+}
+
+/**
+ * Keeps this process's clients to local sockets. Other agents would tell a caller without a credential that they are ready, but not what is
+ * wrong with them, which would look like good health.
+ */
+export function useOnlySockets(): void {
+  useIdentity({
+    authorities: () => "",
+    authorize: async (url) => {
+      if (isLocalSocket(url)) return undefined;
+      throw new AppError("agent-unreachable", `${url} was not asked, because this command uses only local sockets`, {
+        hint: "Name the fleet with --addr, and use a credential.",
+      });
+    },
+  });
 }
 
 /** Names the cluster of an agent that is not in the fleet file. */

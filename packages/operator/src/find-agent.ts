@@ -2,7 +2,16 @@
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import { agentsOf, entranceOf, type Fleet, type FleetAgent, outOfReach } from "./fleet-file.js";
+import {
+  agentsOf,
+  entranceOf,
+  type Fleet,
+  type FleetAgent,
+  GLOBAL_CLUSTER,
+  noRouters,
+  outOfReach,
+  routersOf,
+} from "./fleet-file.js";
 
 const PROBE_TIMEOUT_MS = 2000;
 /** Agents that one call may try. */
@@ -17,6 +26,7 @@ export function noteEntrance(fleet: Fleet): void {
 
 /** Returns a client of the first agent that answers, which turns to the next ones if that fails. Throws `region-unreachable` with the errors of all. */
 export async function findAgent(agents: readonly FleetAgent[], what: string): Promise<PatinaClient> {
+  if (agents.length === 0 && what === GLOBAL_CLUSTER) throw noRouters();
   const tried: string[] = [];
   let hint = "Are they running, and is the port open? In a clone, `npm start` starts a local fleet.";
   for (const [at, { name, api }] of agents.entries()) {
@@ -47,5 +57,5 @@ export async function findRegionAgent(fleet: Fleet, region: string): Promise<Pat
 }
 
 export async function findRouter(fleet: Fleet): Promise<PatinaClient> {
-  return findAgent(fleet.global, "the global tier");
+  return findAgent(routersOf(fleet), "the global tier");
 }

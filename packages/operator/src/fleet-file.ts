@@ -56,14 +56,16 @@ export function hasLocalFleet(): boolean {
 /** Throws `fleet-unknown` if the file is missing, and `config-invalid` if it cannot be read. */
 export function readFleet(path: string = join(DEFAULT_DIR, "fleet.json")): Fleet {
   const file = resolve(path);
-  if (!existsSync(file)) {
-    throw new AppError("fleet-unknown", `there is no fleet at ${file}`, {
-      hint: "Name one of its agents: PATINA_ADDR=URL, or `patina context NAME URL`. If none runs, name its directory: --fleet patina-fleet. `npm start` runs a local fleet.",
-    });
-  }
+  if (!existsSync(file)) throw noFleetAt(file);
   const parsed = fleetSchema.safeParse(readJsonFile(file, { code: "config-invalid" }));
   if (parsed.success) return parsed.data;
   throw new AppError("config-invalid", `${file} is not a valid fleet file: ${z.prettifyError(parsed.error)}`);
+}
+
+export function noFleetAt(file = resolve(DEFAULT_DIR, "fleet.json")): AppError {
+  return new AppError("fleet-unknown", `there is no fleet at ${file}`, {
+    hint: "Name one of its agents: PATINA_ADDR=URL, or `patina context NAME URL`. If none runs, name its directory: --fleet patina-fleet. `npm start` runs a local fleet.",
+  });
 }
 
 /** The agents of a region. Throws `region-unknown` with the known regions as a hint, or `region-unreachable` if this host cannot know them. */
@@ -88,17 +90,44 @@ export function agentsOfCluster(fleet: Fleet, cluster: string): FleetAgent[] {
   return cluster === GLOBAL_CLUSTER ? fleet.global : agentsOf(fleet, cluster);
 }
 
+/** For work that only routers can do. Throws `region-unreachable` if the fleet has none. */
+export function routersOf({ global }: Fleet): FleetAgent[] {
+  if (global.length === 0) throw noRouters();
+  return global;
+}
+
+export function noRouters(): AppError {
+  return new AppError("region-unreachable", "this command needs routers, and the fleet has none that it knows of", {
+    hint: "If the fleet has routers, name one with --addr. To add routers to a standalone fleet, use `patina fleet add --global`, as ops/guide/operate/standalone.md describes.",
+  });
+}
+
 type Entrance = FleetAgent & { readonly cluster: string };
 
-/** The one agent that this host reaches, if it is outside the fleet's network. */
-export function entranceOf({ regions, global }: Fleet): Entrance | undefined {
-  const clusters = [...Object.entries(regions), [GLOBAL_CLUSTER, global] as const];
-  const agents = clusters.flatMap(([cluster, own]) => own.map((it) => ({ ...it, cluster })));
-  return agents.find(({ through }) => through !== undefined);
+/** The agents that this host reaches, if it cannot reach the others: the end of a tunnel, or those with a local socket. */
+export function entrancesOf({ regions, global }: Fleet): Entrance[] {
+  const clusters = [[GLOBAL_CLUSTER, global] as const, ...Object.entries(regions)];
+  return clusters.flatMap(([cluster, own]) =>
+    own.flatMap((it) => (it.through === undefined ? [] : { ...it, cluster })),
+  );
+}
+
+/** The entrance that knows most, which is a router if there is one. */
+export function entranceOf(fleet: Fleet): Entrance | undefined {
+  return entrancesOf(fleet)[0];
+}
+
+export function isLocalSocket(url: string | undefined): boolean {
+  return url?.startsWith("unix:") === true;
 }
 
 /** For a cluster whose silence says nothing, because it is not the entrance's. `more` ends the hint. */
 export function outOfReach({ name, cluster, through }: Entrance, what: string, more = ""): AppError {
+  if (isLocalSocket(through)) {
+    return new AppError("region-unreachable", `${what} cannot be asked through this host's local socket`, {
+      hint: `Run the command on a host of ${what}, or name an agent with --addr and use a credential.`,
+    });
+  }
   const hint = `It reaches only ${name} of ${cluster}, through ${through}. Give --addr a tunnel or a port that leads to ${what}. ${more}`;
   return new AppError("region-unreachable", `this host cannot reach ${what}, which may well run`, {
     hint: hint.trim(),

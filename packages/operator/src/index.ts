@@ -2,7 +2,8 @@
  * A running fleet as its operator reaches it: its agents, the caller's credentials, comparisons of copies, and moves. It works
  * through the agents' API, and must not need the files of a host.
  */
-export { authoritiesOfCaller, callerName, certificateFor, learnApi, useCaller } from "./caller.js";
+export { answeringFor, findFleetAgent, knowingAll } from "./answering.js";
+export { authoritiesOfCaller, callerName, certificateFor, learnApi, useCaller, useOnlySockets } from "./caller.js";
 export {
   type AgentDigest,
   checkIndex,
@@ -22,12 +23,16 @@ export {
   agentsOfCluster,
   DEFAULT_DIR,
   entranceOf,
+  entrancesOf,
   type Fleet,
   type FleetAgent,
   GLOBAL_CLUSTER,
   hasLocalFleet,
+  isLocalSocket,
+  noFleetAt,
   outOfReach,
   readFleet,
+  routersOf,
 } from "./fleet-file.js";
 export { mapLimited } from "./map-limited.js";
 export { moveMachine, moveMachines, REGISTERED } from "./move-machine.js";

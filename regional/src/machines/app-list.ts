@@ -1,8 +1,8 @@
 /** The answer of `GET /v1/apps`. A long list is read in a reader process and passed on in pieces, so that it holds up nothing else. */
-import { asAppError, type SqlValue } from "@patina/base";
+import { appNameProblem, asAppError, type SqlValue } from "@patina/base";
 import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { type Detail, placementOf } from "./detail.js";
+import { type AppPlacement, type Detail, type PlacementClass, placementOf } from "./detail.js";
 
 /** So many apps take a few milliseconds, which is less than waiting for a reader. */
 const AT_ONCE_MAX = 2000;
@@ -44,6 +44,22 @@ async function readElsewhere(daemon: Daemon, sql: string): Promise<Buffer[] | un
     if (asAppError(thrown).code === "sql-error") return undefined;
     throw thrown;
   }
+}
+
+/** The apps that the region would publish to routers, each with its class. */
+export async function appClasses(daemon: Daemon, detail: Detail): Promise<Map<string, PlacementClass>> {
+  const classes = new Map<string, PlacementClass>();
+  const add = (apps: readonly AppPlacement[]): void => {
+    for (const it of apps) if (appNameProblem(it.app) === undefined) classes.set(it.app, it.class);
+  };
+  try {
+    if (!detail.hasMoreAppsThan(AT_ONCE_MAX)) add(detail.apps());
+    else for await (const rows of batchesOf(daemon, detail.allAppsQuery)) add(rows.map(placementOf));
+  } catch (thrown) {
+    if (asAppError(thrown).code !== "sql-error") throw thrown;
+    add(detail.apps());
+  }
+  return classes;
 }
 
 /** Every app that a row names, whatever the view returns. */

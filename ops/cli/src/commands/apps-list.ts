@@ -1,11 +1,11 @@
 /** `patina apps list`: every app with its health and its regions, the worst first. */
 import { type Answer, API } from "@patina/contract";
 import { type AppState, causeText } from "@patina/health";
-import { findRouter } from "@patina/operator";
+import { findFleetAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 
 type Page = Answer<typeof API.listAppHealth>;
 
@@ -38,12 +38,12 @@ export function addAppList(apps: Command): void {
 
 async function listApps(options: Flags): Promise<void> {
   const { limit, after, health } = options;
-  const fleet = await fleetOf(options);
-  const router = await findRouter(fleet);
+  const fleet = await fleetToRead(options);
+  const agent = await findFleetAgent(fleet);
   // Scripts page through the JSON by name, and an app's health may change between two pages.
   const order = options.output === "json" && health === undefined ? "name" : "health";
   const query = { limit, after, order, ...(health && { health }) };
-  const page = await router.call(API.listAppHealth, { query });
+  const page = await agent.call(API.listAppHealth, { query });
   print(options.output, page, () => renderTable(["app", "regions", "health"], page.apps.map(rowOf)));
   const { down, degraded, uncounted } = page.hurt;
   const hurt = down.count + (health === "hurt" ? degraded.count : 0);

@@ -13,15 +13,7 @@ import {
   demotedRows,
   reasonFor,
 } from "@patina/endpoints";
-import {
-  agentsOf,
-  entranceOf,
-  findAgent,
-  findRouter,
-  type Fleet,
-  type FleetAgent,
-  GLOBAL_CLUSTER,
-} from "@patina/operator";
+import { agentsOf, answeringFor, entranceOf, findAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
@@ -30,7 +22,7 @@ import { addAppList } from "./apps-list.js";
 import { addExplain } from "./explain.js";
 import { addHistory, resolvePast } from "./history.js";
 import { TIME_HELP } from "./typed-times.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
 
 type PlacementDocument = Answer<typeof API.getPlacement>;
 
@@ -82,7 +74,10 @@ export function addApps(program: Command): void {
 
 /** Asks every agent of the region, since each holds the removals back and any of them may publish next. */
 async function withdrawApps(options: CommonOptions & DestructiveFlags & { region: string }): Promise<void> {
-  const agents = agentsOf(await fleetOf(options), options.region);
+  const fleet = await fleetOf(options);
+  const agents = agentsOf(fleet, options.region);
+  if ((await answeringFor(fleet)).kind === "standalone")
+    note("A standalone fleet has no index, so its apps disappear with their rows and need no confirmation.");
   // An agent that does not answer is named below.
   const borders = await Promise.allSettled(
     agents.map(async ({ api }) => new PatinaClient(api).call(API.getBorder, { timeoutMs: COUNTED_WITHIN_MS })),
@@ -117,18 +112,18 @@ interface ResolveFlags extends CommonOptions {
 async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   if (options.watch === true) return watchApp(app, options);
   if (options.at !== undefined) return resolvePast(app, options.at, options);
-  const fleet = await fleetOf(options);
-  const workers = resolvingWorkers(fleet);
-  const router = await (workers.length === 0 ? findRouter(fleet) : findAgent(workers, "the fleet"));
+  const fleet = await fleetToRead(options);
+  const { agents, what, kind } = await answeringFor(fleet);
+  const agent = await findAgent(agents, what);
   const query = {
-    ...(workers.length === 0 ? {} : { everywhere: "true" }),
+    ...(kind === "routers" ? {} : { everywhere: "true" }),
     ...(options.near === undefined ? {} : { near: options.near }),
     ...(options.regions === undefined ? {} : { regions: options.regions }),
     ...(options.maxAge === undefined ? {} : { max_age: options.maxAge }),
     ...(options.wait === undefined ? {} : { wait: options.wait }),
     ...(options.live === true ? { require: "live" } : {}),
   };
-  const placement = await router.call(API.getPlacement, { path: { app }, query });
+  const placement = await agent.call(API.getPlacement, { path: { app }, query });
   print(options.output, placement, () => placementText(app, placement));
   for (const region of placement.regions) {
     const health = healthOf(listMachines([region], defaultEndpointRules));
@@ -137,33 +132,26 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
     note(`${pc.yellow("warning")} ${text}. \`patina apps explain ${printable(app)}\` shows why`);
   }
   const { near } = options;
-  if (near !== undefined && !near.includes(",") && workers.length === 0 && !(near in fleet.regions))
+  if (near !== undefined && !near.includes(",") && kind !== "workers" && !(near in fleet.regions))
     note(`there is no region ${near}, so --near had no effect`);
   if (placement.result === "absent") process.exitCode = EXIT.absent;
   if (placement.result === "unknown") process.exitCode = EXIT.unreachable;
 }
 
-/** A worker asks its routers itself, for a caller who knows or reaches none. */
-function resolvingWorkers(fleet: Fleet): FleetAgent[] {
-  const entrance = entranceOf(fleet);
-  if (entrance !== undefined) return entrance.cluster === GLOBAL_CLUSTER ? [] : [entrance];
-  return fleet.global.length === 0 ? Object.values(fleet.regions).flat() : [];
-}
-
-/** Goes on at another router when one fails. Prints nothing while no region has told its machines. */
+/** Goes on at another agent when one fails. Prints nothing while no region has told its machines. */
 async function watchApp(app: string, { near, regions, ...options }: ResolveFlags): Promise<void> {
   urlOf(API.watchApp, { path: { app } }); // Refuses a name that no URL can have.
-  const fleet = await fleetOf(options);
+  const fleet = await fleetToRead(options);
   const entrance = entranceOf(fleet);
-  const agents = entrance === undefined ? fleet.global : [entrance];
-  await findAgent(agents, "the global tier");
-  const routers = connect(
-    agents.map(({ api }) => api),
+  const { agents, what } = await answeringFor(fleet);
+  await findAgent(agents, what);
+  const client = connect(
+    (entrance === undefined ? agents : [entrance]).map(({ api }) => api),
     { fetch: authorizedFetch },
   );
   const wanted = { ...(near !== undefined && { near }), ...(regions !== undefined && { regions: regions.split(",") }) };
   try {
-    for await (const { endpoints } of routers.watch(app, wanted)) {
+    for await (const { endpoints } of client.watch(app, wanted)) {
       if (!process.stdout.writable) return;
       if (endpoints === undefined) continue;
       if (options.output === "json") printJson(endpoints);

@@ -25,7 +25,7 @@ import { fleetInFiles } from "../contexts/fleet-files.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { ReportedEvent } from "../operations/operation.js";
 import { note } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetOf, namedFleet, withCommon } from "./options.js";
 
 interface RotateFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly keyFile?: string;
@@ -78,7 +78,7 @@ async function rotate(given: string | undefined, options: RotateFlags): Promise<
     );
   if (options.retire === true) {
     if (!isOpened) throw unfinished(url, keyFile);
-    const fleet = await namedFleet(options);
+    const fleet = await fleetToCheck(options);
     if (options.force !== true) await refuseNeededKey(objects.url, ring, fleet);
     const old = ring.keys.slice(1).map(({ id }) => id);
     if (!(await confirmed(options, [`delete the keys ${old.join(", ") || "(none)"} from ${keyFile} and from ${url}`])))
@@ -145,12 +145,12 @@ async function directoryWith(keyFile: string | undefined): Promise<Fleet | undef
 /** Adding a key needs no fleet, so one that cannot be found has no say. `--retire` reports that error later. */
 async function ownerOf(keyFile: string, options: RotateFlags): Promise<KeyOwner | undefined> {
   const directory = await directoryWith(keyFile);
-  const fleet = directory ?? (await fleetOf(options).catch(() => undefined));
+  const fleet = directory ?? (await namedFleet(options).catch(() => undefined));
   return fleet && { fleet, isCertain: directory !== undefined };
 }
 
-async function namedFleet(options: CommonOptions & { force?: boolean }): Promise<Fleet | undefined> {
-  return fleetOf(options).catch((thrown: unknown) => {
+async function fleetToCheck(options: CommonOptions & { force?: boolean }): Promise<Fleet | undefined> {
+  return namedFleet(options).catch((thrown: unknown) => {
     const isUnnamed = asAppError(thrown).code === "fleet-unknown" && options.fleet === undefined;
     if (!isUnnamed && options.force !== true) throw thrown;
     return undefined;

@@ -18,7 +18,7 @@ import {
   UPLOAD_MS_MAX,
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import type { Fleet } from "@patina/operator";
+import { entranceOf, type Fleet, isLocalSocket } from "@patina/operator";
 import { openFleetStore, openStore, restoreAside, testRestorePrefix, verifyByRestore } from "@patina/recovery";
 import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
@@ -39,7 +39,7 @@ import { addCheckpointDrill, drill, info } from "./checkpoint-drill.js";
 import { addCheckpointExport } from "./checkpoint-export.js";
 import { addCheckpointKeys, noteKeyCopies } from "./checkpoint-keys.js";
 import { addCheckpointPrune } from "./checkpoint-prune.js";
-import { fleetOf } from "./options.js";
+import { fleetOf, fleetToRead } from "./options.js";
 import { checkpointArgument } from "./typed-times.js";
 
 export function addCheckpoint(program: Command): void {
@@ -116,9 +116,14 @@ async function list(url: string | undefined, options: ClusterFlags & { keyFile?:
 }
 
 async function listOfFleet(options: ClusterFlags): Promise<Map<string, CatalogEntry[]>> {
-  const [fleet, byCluster] = [await fleetOf(options), new Map<string, CatalogEntry[]>()];
-  for (const cluster of clustersOf(fleet, options))
-    byCluster.set(cluster, await listCheckpoints(await openFleetStore(fleet, cluster), cluster));
+  const [fleet, byCluster] = [await fleetToRead(options), new Map<string, CatalogEntry[]>()];
+  // On a host, only the agent has the key and the credentials of the store.
+  const isOnHost = isLocalSocket(entranceOf(fleet)?.through);
+  const listOf = async (cluster: string): Promise<CatalogEntry[]> =>
+    isOnHost
+      ? [...(await (await findClusterAgent(fleet, cluster)).call(API.listCheckpoints)).checkpoints]
+      : listCheckpoints(await openFleetStore(fleet, cluster), cluster);
+  for (const cluster of clustersOf(fleet, options)) byCluster.set(cluster, await listOf(cluster));
   return byCluster;
 }
 

@@ -6,7 +6,7 @@ import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isDenied, isUnr
 import { type Command, InvalidArgumentError } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 import { pendingRestoreAt } from "./pending-restore.js";
 import { globalOption } from "./region-option.js";
 import { TIME_HELP, timeParameter } from "./typed-times.js";
@@ -40,7 +40,7 @@ export function limitUpTo(max: number): (text: string) => number {
 }
 
 async function events(flags: Flags): Promise<void> {
-  const fleet = await fleetOf(flags);
+  const fleet = await fleetToRead(flags);
   const all = [...Object.keys(fleet.regions), ...(fleet.global.length === 0 ? [] : [GLOBAL_CLUSTER])];
   const lists = (flags.region === undefined ? all : [flags.region]).map(async (cluster) =>
     eventsOf(fleet, cluster, flags).catch((thrown: unknown) => {

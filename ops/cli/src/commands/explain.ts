@@ -3,15 +3,17 @@
  */
 import { appNameProblem, EXIT, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { findRouter } from "@patina/operator";
+import { answeringFor, findAgent } from "@patina/operator";
 import type { Command, CommandOptions } from "commander";
 import { pc } from "../colours.js";
-import { print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { note, print, renderTable } from "../output.js";
+import { explainAtWorker } from "./explain-at-worker.js";
+import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 
 type Explained = Answer<typeof API.explain> & { readonly shares: Answer<typeof API.getShares> | undefined };
 
 const TIMEOUT_MS = 10_000;
+const ROUTER_COLUMNS = new Set(["grade", "heard", "circuit", "rtt", "advertises"]);
 
 export function addExplain(parent: Command, options?: CommandOptions): void {
   withCommon(
@@ -24,21 +26,24 @@ export function addExplain(parent: Command, options?: CommandOptions): void {
 
 async function explain(app: string, options: CommonOptions & { near?: string; tag?: string }): Promise<void> {
   const { near, tag } = options;
-  const router = await findRouter(await fleetOf(options));
+  const { agents, what, kind, doubt } = await answeringFor(await fleetToRead(options));
+  const agent = await findAgent(agents, what);
+  const isRouter = kind === "routers";
   const asked = { path: { app }, timeoutMs: TIMEOUT_MS };
   const [tiers, shares] = await Promise.all([
-    router.call(API.explain, asked),
+    isRouter ? agent.call(API.explain, asked) : explainAtWorker(agent, app),
     // A name that cannot be published has no shares, and the explanation says why.
-    appNameProblem(app) === undefined ? router.call(API.getShares, { ...asked, query: { near, tag } }) : undefined,
+    appNameProblem(app) === undefined ? agent.call(API.getShares, { ...asked, query: { near, tag } }) : undefined,
   ]);
   const explained = { ...tiers, shares };
-  print(options.output, explained, () => text(explained));
+  print(options.output, explained, () => text(explained, isRouter));
+  if (doubt !== undefined) note(`Only the machines of this worker's region are explained, because ${doubt.message}.`);
   if (explained.verdict.result === "absent") process.exitCode = EXIT.absent;
   if (explained.verdict.result === "unknown") process.exitCode = EXIT.unreachable;
 }
 
 /** The answer comes first, and then what each tier knows. */
-function text({ app, verdict, router, regions, shares }: Explained): string {
+function text({ app, verdict, router, regions, shares }: Explained, isRouter: boolean): string {
   const { result, complete, missing } = verdict;
   const lines = [
     `${pc.bold(printable(app))}: ${result}${complete ? "" : " (incomplete)"}; asked ${router.asks.join(", ") || "nobody"}`,
@@ -47,10 +52,9 @@ function text({ app, verdict, router, regions, shares }: Explained): string {
     ...notPassingText(regions),
     ...sharesText(shares),
     pc.bold("regions"),
-    regionsText(regions),
-    pc.bold("index and map"),
-    indexText(router),
-    `router ${router.node.slice(0, 8)}: ${router.synced ? "synced" : pc.yellow("not synced")}, ${router.peers} peers`,
+    regionsText(regions, isRouter),
+    ...(isRouter ? [pc.bold("index and map"), indexText(router)] : []),
+    `${isRouter ? "router" : "worker"} ${router.node.slice(0, 8)}: ${router.synced ? "synced" : pc.yellow("not synced")}, ${router.peers} peers`,
   ];
   for (const { region, app: of, reason } of router.quarantine) {
     lines.push(`${pc.red("quarantined")} ${printable(of ?? "(heartbeat)")} in ${region}: ${reason}`);
@@ -107,7 +111,7 @@ function indexText({ index, map }: Explained["router"]): string {
   return renderTable(["region", "class", "generation", "high-water", "written by", "map"], rows);
 }
 
-function regionsText(regions: Explained["regions"]): string {
+function regionsText(regions: Explained["regions"], isRouter: boolean): string {
   const rows = regions.map(({ region, generation, grade, ageMs, circuit, rttMs, says, problem }) => {
     const heard = `${(ageMs / 1000).toFixed(1)} s`;
     const rtt = rttMs === null ? "-" : `${rttMs.toFixed(1)} ms`;
@@ -122,5 +126,7 @@ function regionsText(regions: Explained["regions"]): string {
     return [...start, says.class ?? "not here", says.machines, says.advertised ?? "no", health.join(", ") || "ok"];
   });
   const head = ["region", "generation", "grade", "heard", "circuit", "rtt", "says", "machines", "advertises", "health"];
-  return renderTable(head, rows);
+  const shown = <T>(cells: readonly T[]): T[] =>
+    cells.filter((_, at) => isRouter || !ROUTER_COLUMNS.has(head[at] ?? ""));
+  return renderTable(shown(head), rows.map(shown));
 }

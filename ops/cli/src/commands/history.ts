@@ -1,11 +1,13 @@
 /** `patina apps history` and `patina apps resolve --at`: how an app's machines have changed, and where they ran at a time. */
+import type { PatinaClient } from "@patina/api/client";
 import { EXIT } from "@patina/base";
 import { API } from "@patina/contract";
 import type { HistoryChange, HistoryEnd } from "@patina/endpoints";
-import { findRegionAgent, findRouter } from "@patina/operator";
+import { findRegionAgent } from "@patina/operator";
 import type { Command, CommandOptions } from "commander";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { askJournals } from "./ask-journals.js";
+import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 import { TIME_HELP, timeParameter } from "./typed-times.js";
 
 interface HistoryFlags extends CommonOptions {
@@ -31,13 +33,12 @@ export function addHistory(parent: Command, options?: CommandOptions): void {
 
 async function history(app: string, options: HistoryFlags): Promise<void> {
   const { since, until, limit, region } = options;
-  const fleet = await fleetOf(options);
-  const client = region === undefined ? await findRouter(fleet) : await findRegionAgent(fleet, region);
-  const found = await client.history(app, {
-    since,
-    limit,
-    ...(until === undefined ? {} : { until }),
-  });
+  const fleet = await fleetToRead(options);
+  const ask = async (client: PatinaClient) =>
+    client.history(app, { since, limit, ...(until === undefined ? {} : { until }) });
+  const found = await (region === undefined
+    ? askJournals(fleet, ask, hasNoGaps)
+    : ask(await findRegionAgent(fleet, region)));
   const both = ({ from, to }: HistoryChange, field: "worker" | "address"): string =>
     [...new Set([from?.[field], to?.[field]])].filter(Boolean).join(" → ");
   const rows = found.changes.map((it) => [it.at, it.region, it.id, it.change, both(it, "worker"), both(it, "address")]);
@@ -48,8 +49,15 @@ async function history(app: string, options: HistoryFlags): Promise<void> {
 
 /** Exits like `apps resolve`: 3 if the app was absent, 4 if that is unknown. */
 export async function resolvePast(app: string, at: string, options: CommonOptions): Promise<void> {
-  const router = await findRouter(await fleetOf(options));
-  const past = await router.call(API.getPastMachines, { path: { app }, query: { at: timeParameter(at) } });
+  const fleet = await fleetToRead(options);
+  const ask = async (client: PatinaClient) => {
+    const found = await client.call(API.getPastMachines, { path: { app }, query: { at: timeParameter(at) } });
+    if (fleet.global.length > 0) return found;
+    // A worker's journal is complete only for the fleet that it knows, and a worker that is cut off may have missed a new region.
+    const { missing } = await client.call(API.getPlacement, { path: { app }, query: { everywhere: true } });
+    return { ...found, complete: found.complete && missing.length === 0, missing: [...found.missing, ...missing] };
+  };
+  const past = await askJournals(fleet, ask, hasNoGaps);
   const rows = past.machines.map(({ region, id, state, worker, address }) => [region, id, state, worker, address]);
   print(
     options.output,
@@ -59,6 +67,10 @@ export async function resolvePast(app: string, at: string, options: CommonOption
   );
   noteLimits(past);
   if (rows.length === 0) process.exitCode = past.complete ? EXIT.absent : EXIT.unreachable;
+}
+
+function hasNoGaps({ regions, missing }: HistoryEnd): boolean {
+  return missing.length === 0 && regions.every(({ gaps }) => gaps.length === 0);
 }
 
 function noteLimits({ regions, missing, more }: HistoryEnd): void {

@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
 
 type MembersDocument = Answer<typeof API.listMembers>;
 
@@ -52,7 +52,7 @@ async function evict(
 }
 
 async function members(options: CommonOptions & { region?: string; global?: boolean }): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await fleetToRead(options);
   const documents: MembersDocument[] = [];
   const names = new Map<string, string>();
   for (const cluster of clustersOf(fleet, options)) {

@@ -1,10 +1,12 @@
 /** Options that several commands share. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { type Fleet, hasLocalFleet, noteEntrance, useCaller } from "@patina/operator";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { contextUrl } from "../contexts/contexts.js";
 import { discoverFleet } from "../contexts/discover.js";
 import { fleetInFiles, storeBeside, withStoreOf } from "../contexts/fleet-files.js";
-import type { OutputFormat } from "../output.js";
+import { note, type OutputFormat } from "../output.js";
 import { outputOption } from "./output-option.js";
 
 export interface CommonOptions {
@@ -25,12 +27,35 @@ export function withCommon(command: Command): Command {
     .addOption(outputOption());
 }
 
+/** The fleet that a command works on: the named one, or else that of the fleet's directory. Throws `fleet-unknown` without either. */
+export async function fleetOf(options: CommonOptions): Promise<Fleet> {
+  const found = (await namedFleet(options)) ?? (await fleetOfDirectory(options));
+  if (found === undefined) throw (await import("../contexts/host-fleet.js")).notThroughSockets();
+  return found;
+}
+
+/** Like `fleetOf`, for a command that changes nothing. Its last choice is to read through the sockets of this host's agents. */
+export async function fleetToRead(options: CommonOptions): Promise<Fleet> {
+  const found = (await namedFleet(options)) ?? (await fleetOfDirectory(options));
+  return found ?? (await import("../contexts/host-fleet.js")).fleetOfHost();
+}
+
+async function fleetOfDirectory(options: CommonOptions & { readonly dir?: string }): Promise<Fleet | undefined> {
+  const dir = options.dir ?? process.env["PATINA_FLEET_DIR"] ?? "patina-fleet";
+  if (!existsSync(join(dir, "fleet.json"))) return undefined;
+  const { FleetDir } = await import("@patina/provisioning"); // Large, and most commands do without it.
+  if (new FleetDir(dir).read().machines.some(({ signer }) => signer === true))
+    note(`${dir} does not list hosts that have enrolled themselves. To include them, name any agent with --addr.`);
+  return namedFleet({ ...options, fleet: dir });
+}
+
 /**
- * The fleet that a command works on: that of `--fleet` or PATINA_FLEET, of `--addr` or PATINA_ADDR, of PATINA_CONTEXT, the one that `npm start`
- * runs in this directory, or that of the chosen context. Also lets the command's clients use the credentials in the environment.
+ * The fleet of `--fleet` or PATINA_FLEET, of `--addr` or PATINA_ADDR, of PATINA_CONTEXT, the one that `npm start` runs in this directory, or
+ * that of the chosen context. Also lets the command's clients use the credentials in the environment.
  */
-export async function fleetOf({ fleet, addr }: CommonOptions): Promise<Fleet> {
+export async function namedFleet({ fleet, addr }: CommonOptions): Promise<Fleet | undefined> {
   const named = fleet === undefined ? (addr ?? contextUrl(hasLocalFleet())) : undefined;
+  if (fleet === undefined && named === undefined && !hasLocalFleet()) return undefined;
   const found = named === undefined ? await fleetInFiles(fleet) : await discoverFleet(named);
   useCaller(found, process.env);
   noteEntrance(found);

@@ -11,7 +11,7 @@ import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";
 import { destructive, type DestructiveFlags, planned, withoutYesDry } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
 
 interface QuarantineFlags extends CommonOptions {
   readonly region?: string;
@@ -44,10 +44,10 @@ export function addQuarantine(program: Command): void {
 }
 
 async function list(options: QuarantineFlags): Promise<void> {
-  const answers = await askEach(agentsIn(await fleetOf(options), options), async (client) => {
+  const answers = await askEach(agentsIn(await fleetToRead(options), options), async (client) => {
     return client.call(API.listQuarantine, { query: { limit: LISTED_MAX } });
   });
-  const kept = await askEach(routersIn(await fleetOf(options), options), async (client) => {
+  const kept = await askEach(routersIn(await fleetToRead(options), options), async (client) => {
     return client.call(API.listMapQuarantine);
   });
   print(options.output, [...answers, ...kept], () => {

@@ -1,7 +1,7 @@
 /** `patina region drain|resume`: sends a region's traffic to the other regions, and back. */
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { findRouter } from "@patina/operator";
+import { findFleetAgent } from "@patina/operator";
 import type { Command } from "commander";
 import { recorded } from "../operations/operation.js";
 import { print } from "../output.js";
@@ -30,7 +30,7 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
   const agent = await orderingAgent(fleet, region);
   const { apps } = await agent.call(API.listRegionApps, { timeoutMs: LIST_TIMEOUT_MS });
   const names = apps.map(({ app }) => app);
-  const effect = await effectOf(async () => findRouter(fleet), names, { region });
+  const effect = await effectOf(async () => findFleetAgent(fleet), names, { region });
   if (options.dryRun === true) return printEffect(options, { region }, effect);
   const { only_here: stranded } = effect;
   if (stranded?.length !== 0 && options.force !== true) {

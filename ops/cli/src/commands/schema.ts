@@ -9,7 +9,7 @@ import { pc } from "../colours.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { recorded } from "../operations/operation.js";
 import { note, print, printText, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
 import { addSchemaTypes, printTypes } from "./schema-types.js";
 
 const COMPARED_MAX = 8;
@@ -104,7 +104,7 @@ function targetOf(fleet: Fleet, { region, global }: SchemaFlags): { name: string
 }
 
 async function show(options: SchemaFlags): Promise<void> {
-  const { name, agents } = targetOf(await fleetOf(options), options);
+  const { name, agents } = targetOf(await fleetToRead(options), options);
   if (options.types === true) return printTypes(await findAgent(agents, name));
   const document = await (await findAgent(agents, name)).call(API.getSchema);
   if (options.sql === true) return printText(`${document.sql.trim()}\n`);

@@ -9,6 +9,7 @@ import {
   agentsOf,
   entranceOf,
   findAgent,
+  findFleetAgent,
   findRegionAgent,
   findRouter,
   type Fleet,
@@ -21,7 +22,7 @@ import { recorded } from "../operations/operation.js";
 import { counted, note, print, renderTable, seconds } from "../output.js";
 import { sqlOf } from "../sql-argument.js";
 import { parametersOf } from "../sql-parameters.js";
-import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { collect, type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
 
 interface QueryFlags extends CommonOptions {
   readonly region?: string;
@@ -64,7 +65,7 @@ export function addSql(program: Command): void {
 
 async function query(given: string | undefined, options: QueryFlags): Promise<void> {
   const sql = await sqlOf(given);
-  const fleet = await fleetOf(options);
+  const fleet = await fleetToRead(options);
   const targets = await targetsOf(fleet, options);
   const parameters = parametersOf(sql, options.param);
   const ask = async ({ client: find, scope }: Target): Promise<Omit<RegionRows, "region">> => {
@@ -126,7 +127,7 @@ async function targetsOf(fleet: Fleet, { region, app, all, global }: QueryFlags)
   if ([region, app, all, global].filter((scope) => scope !== undefined).length > 1) {
     throw new AppError("bad-request", "--region, --app, --all and --global exclude each other");
   }
-  if (global === true) return [{ name: "global", client: () => findAgent(fleet.global, "the global tier") }];
+  if (global === true) return [{ name: "global", client: () => findRouter(fleet) }];
   const regions =
     region !== undefined ? [region] : app !== undefined ? await regionsOf(fleet, app) : Object.keys(fleet.regions);
   for (const name of regions) agentsOf(fleet, name);
@@ -136,8 +137,12 @@ async function targetsOf(fleet: Fleet, { region, app, all, global }: QueryFlags)
 }
 
 async function regionsOf(fleet: Fleet, app: string): Promise<string[]> {
-  const router = await findRouter(fleet);
-  const { regions } = await router.call(API.getPlacement, { path: { app } });
+  const agent = await findFleetAgent(fleet);
+  const { result, regions } = await agent.call(API.getPlacement, { path: { app }, query: { everywhere: true } });
+  if (result === "unknown" && fleet.global.length === 0)
+    throw new AppError("not-ready", `${agent.url} cannot tell whether the fleet has app ${app}`, {
+      hint: "Run `patina status`, or name a region with --region.",
+    });
   if (regions.length === 0) throw new AppError("app-absent", `no region is known to have app ${app}`);
   return regions.map(({ region }) => region);
 }

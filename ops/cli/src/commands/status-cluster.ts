@@ -32,6 +32,8 @@ export interface Figures {
   readonly unreached?: number;
   /** No agent that this host reaches can tell whether they do. */
   readonly ready_unknown?: true;
+  /** Of the global tier: it has no agents, because the only region is the whole fleet. */
+  readonly standalone?: true;
 }
 
 export interface Seen {
@@ -60,7 +62,7 @@ export async function lookAtCluster(
   const [apps, ofAgents, ofMembers, ofStore, pendingRestore] = await Promise.all([
     appsIn(cluster, up),
     backupAt(up),
-    membershipFacts(cluster, up),
+    membershipFacts(cluster, up, fleet.global),
     down !== undefined || up.length < states.length ? askStore(fleet, cluster, isAllDown) : undefined,
     up[0] && pendingRestoreAt(up[0].api),
   ]);

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
 import { type ClusterFacts, type HurtApps, tallyOf } from "@patina/health";
-import { entranceOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
+import { answeringFor, entrancesOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import { readinessOf } from "./status-agents.js";
 import { lookAtCluster, type Seen } from "./status-cluster.js";
 import { hearsayAt, lookThrough } from "./status-through.js";
@@ -18,23 +18,33 @@ const LOOK_EVERY_MS = 500;
 const ASKED_MAX = 3;
 
 export async function lookAtFleet(fleet: Fleet): Promise<{ seen: Seen[]; hurt: HurtApps | undefined }> {
-  const entrance = entranceOf(fleet);
-  const hearsay = entrance && hearsayAt(entrance);
+  const entrances = entrancesOf(fleet);
+  const hearsay = entrances.length === 0 ? undefined : hearsayAt(entrances);
   const lookAt = async ([cluster, agents]: [string, readonly FleetAgent[]]): Promise<Seen> => {
     const states = await mapLimited(agents, readinessOf);
     return hearsay === undefined ? lookAtCluster(fleet, cluster, states) : lookThrough(fleet, cluster, states, hearsay);
   };
   const routers = lookAt([GLOBAL_CLUSTER, fleet.global]);
+  const answering = answeringFor(fleet);
+  const knowing = answering.then(async ({ kind, agents }) => (kind === "standalone" ? agents : (await routers).up));
   const [regions, hurt] = await Promise.all([
     Promise.all(Object.entries(fleet.regions).map(lookAt)),
-    routers.then(async ({ up }) => firstAnswer(up, async (it) => it.call(API.listAppHealth, { query: { limit: 1 } }))),
+    knowing.then(async (agents) =>
+      firstAnswer(agents, async (it) => it.call(API.listAppHealth, { query: { limit: 1 } })),
+    ),
   ]);
   const unheard = await unheardRegions((await routers).up, regions);
   const completed = regions.map(async (it): Promise<Seen> => {
     const { cluster, unheardMs = unheard.get(cluster) } = it.facts;
     return { ...it, facts: { ...it.facts, unheardMs, hurt: hurt === undefined ? await ownHurtOf(it) : undefined } };
   });
-  return { seen: [...(await Promise.all(completed)), await routers], hurt: hurt?.hurt };
+  const [{ kind, doubt }, { figures, facts, up }] = await Promise.all([answering, routers]);
+  const global: Seen = {
+    figures: kind === "standalone" ? { ...figures, apps: hurt?.total ?? null, standalone: true } : figures,
+    facts: { ...facts, partialView: up.length === 0 ? doubt?.message : undefined },
+    up,
+  };
+  return { seen: [...(await Promise.all(completed)), global], hurt: hurt?.hurt };
 }
 
 /** Without a router, each region still knows its own hurt apps. */

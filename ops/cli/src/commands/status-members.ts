@@ -1,19 +1,23 @@
 /** Compares one agent's view of its members with the agents that answer `patina status`. */
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
-import type { ClusterFacts } from "@patina/health";
+import { type ClusterFacts, routerHostsAmong } from "@patina/health";
 import { type FleetAgent, GLOBAL_CLUSTER } from "@patina/operator";
 import { hostId } from "@patina/security";
 import { Namesakes } from "./namesakes.js";
 
 type Members = Answer<typeof API.listMembers>;
 type Member = Members["self"];
-type Facts = Pick<ClusterFacts, "revoked" | "unheard" | "cut">;
+type Facts = Pick<ClusterFacts, "revoked" | "unheard" | "cut" | "routerHosts">;
 
 const TIMEOUT_MS = 3000;
 
 /** One agent's view is enough: every member of a divided cluster misses the other side. */
-export async function membershipFacts(cluster: string, up: readonly FleetAgent[]): Promise<Facts> {
+export async function membershipFacts(
+  cluster: string,
+  up: readonly FleetAgent[],
+  routers: readonly FleetAgent[],
+): Promise<Facts> {
   for (const agent of up) {
     const client = new PatinaClient(agent.api, { timeoutMs: TIMEOUT_MS });
     const answer = await client.call(API.listMembers).catch(() => undefined);
@@ -26,9 +30,19 @@ export async function membershipFacts(cluster: string, up: readonly FleetAgent[]
       revoked: running.map(({ name }) => name),
       unheard: await unheardIn(cluster, agent, answer),
       cut: names.length === 0 ? undefined : { by: agent.name, names },
+      routerHosts: routerHostsAmong(
+        enlistedApis(answer),
+        cluster === GLOBAL_CLUSTER ? undefined : routers.map(({ api }) => api),
+      ),
     };
   }
   return {};
+}
+
+/** Of all members that have not been evicted. Undefined for a member that gossip does not know. */
+function enlistedApis({ self, members, unheard = [], evicted = [] }: Members): (string | undefined)[] {
+  const enlisted = [self, ...members].filter(({ nodeId }) => !evicted.includes(nodeId));
+  return [...enlisted.map(({ meta }) => meta.api), ...unheard.map(() => undefined)];
 }
 
 function isAt(api: string): (member: Member) => boolean {

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
 import { type AgentFacts, type ClusterFacts, factsOfRegion, factsOfReport } from "@patina/health";
-import { entranceOf, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
+import { entranceOf, type Fleet, GLOBAL_CLUSTER, isLocalSocket } from "@patina/operator";
 import type { AgentState } from "./status-agents.js";
 import { lookAtCluster, type Seen } from "./status-cluster.js";
 
@@ -16,6 +16,8 @@ const MEMBERS_ANSWER_WITHIN_MS = 1000;
 
 interface Hearsay {
   readonly facts: ClusterFacts;
+  /** The name of the entrance. */
+  readonly by?: string;
   /** Undefined if the entrance cannot tell. */
   readonly ready?: number;
   readonly agents?: number;
@@ -57,7 +59,7 @@ export async function lookThrough(
     backup,
     waiting,
     storeFailure: waiting === undefined ? own.facts.storeFailure : undefined,
-    unreached: { agents: unreached, seenBy: heard && entranceOf(fleet)?.name },
+    unreached: { agents: unreached, seenBy: heard?.by, isUnasked: isLocalSocket(entranceOf(fleet)?.through) },
   };
   return { figures, facts, up: own.up };
 }
@@ -78,8 +80,15 @@ function withoutEchoes(asked: readonly AgentFacts[], heard: readonly AgentFacts[
   return [...rest, ...heard];
 }
 
-/** By cluster. A cluster of which the entrance knows nothing is missing. */
-export async function hearsayAt(entrance: Entrance): Promise<Map<string, Hearsay>> {
+/** By cluster. A cluster of which no entrance knows anything is missing. A worker's word on its own region goes before a router's. */
+export async function hearsayAt(entrances: readonly Entrance[]): Promise<Map<string, Hearsay>> {
+  const heard = await Promise.all(
+    entrances.map(async (it) => (await heardBy(it)).map((one) => ({ ...one, by: it.name }))),
+  );
+  return new Map(heard.flat().map((it) => [it.facts.cluster, it]));
+}
+
+async function heardBy(entrance: Entrance): Promise<Hearsay[]> {
   const client = new PatinaClient(entrance.api, { timeoutMs: TIMEOUT_MS });
   const ask = async (): Promise<Hearsay[]> => {
     if (entrance.cluster === GLOBAL_CLUSTER) return ofFleet(client);
@@ -90,7 +99,7 @@ export async function hearsayAt(entrance: Entrance): Promise<Map<string, Hearsay
   const answer = async (): Promise<Hearsay[]> => ask().catch(() => []);
   await answer();
   await delay(MEMBERS_ANSWER_WITHIN_MS);
-  return new Map((await answer()).map((it) => [it.facts.cluster, it]));
+  return answer();
 }
 
 async function ofFleet(router: PatinaClient): Promise<Hearsay[]> {

@@ -4,7 +4,7 @@ import { APPS, ago, backlogText, type Finding, judgeFleet, nextStepOf, withEffec
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 import type { Figures } from "./status-cluster.js";
 import { lookAtFleet } from "./status-fleet.js";
 
@@ -16,7 +16,7 @@ export function addStatus(program: Command): void {
 
 /** Exits with 7 if the judge finds a problem. Warnings and notes change nothing. */
 async function status(options: CommonOptions): Promise<void> {
-  const { seen, hurt } = await lookAtFleet(await fleetOf(options));
+  const { seen, hurt } = await lookAtFleet(await fleetToRead(options));
   const findings = judgeFleet({ clusters: seen.map(({ facts }) => facts), hurt });
   const all = withEffects(findings);
   const clusters = seen.map(({ figures }) => {
@@ -28,7 +28,10 @@ async function status(options: CommonOptions): Promise<void> {
   print(options.output, clusters, () => {
     const linesOf = (isOfApps: boolean): string =>
       findings.flatMap((it) => ((it.subject === APPS) === isOfApps ? findingText(it) : [])).join("");
-    const table = renderTable(["cluster", "agents ready", "apps", "backup"], clusters.map(rowOf));
+    const table = renderTable(
+      ["cluster", "agents ready", "apps", "backup"],
+      clusters.filter((it) => it.standalone !== true).map(rowOf),
+    );
     return [linesOf(true), table, linesOf(false)].filter((part) => part !== "").join("\n");
   });
   if (all.some(({ severity }) => severity === "problem")) process.exitCode = EXIT.findings;

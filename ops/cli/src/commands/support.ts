@@ -10,7 +10,7 @@ import { agentsOfCluster, type FleetAgent, GLOBAL_CLUSTER, isUnreachable, mapLim
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { counted, print } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 
 const TIMEOUT_MS = 5000;
 const OF_EVERY_AGENT = ["/readyz", "/metrics"];
@@ -30,7 +30,7 @@ export function addSupport(program: Command): void {
 }
 
 async function support(options: CommonOptions & { readonly region?: string; readonly out: string }): Promise<void> {
-  const fleet = await fleetOf(options);
+  const fleet = await fleetToRead(options);
   const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
   const asked = [...regions, GLOBAL_CLUSTER].flatMap((cluster) => {
     const details = [...DETAILS, ...(cluster === GLOBAL_CLUSTER ? OF_ROUTERS : OF_REGIONS)];

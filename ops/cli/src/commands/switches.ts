@@ -3,11 +3,12 @@
  * calls each global agent directly, so that it needs neither gossip nor a restart.
  */
 import { type Answer, API } from "@patina/contract";
+import { routersOf } from "@patina/operator";
 import { type Command, Argument } from "commander";
 import { askEach } from "./ask-each.js";
 import { recorded } from "../operations/operation.js";
-import { print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { note, print, renderTable } from "../output.js";
+import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
 
 type Switches = Answer<typeof API.getSwitches>;
 
@@ -34,11 +35,13 @@ export function addSwitch(program: Command): void {
 const TURN_TIMEOUT_MS = 120_000;
 
 async function list(options: CommonOptions): Promise<void> {
-  show(options, await askEach((await fleetOf(options)).global, (client) => client.call(API.getSwitches)));
+  const { global: routers } = await fleetToRead(options);
+  if (routers.length === 0) note("Only routers have switches, and this fleet has no known routers.");
+  show(options, await askEach(routers, (client) => client.call(API.getSwitches)));
 }
 
 async function turn(state: "on" | "off", kind: Kind, name: string, options: CommonOptions): Promise<void> {
-  const answers = await askEach((await fleetOf(options)).global, async (client) => {
+  const answers = await askEach(routersOf(await fleetOf(options)), async (client) => {
     const now = await client.call(API.getSwitches);
     const others = now[KINDS[kind]].filter((each) => each !== name);
     const body = { ...now, [KINDS[kind]]: state === "off" ? [...others, name] : others };

@@ -1,4 +1,5 @@
 /** `patina timeline`: what has changed, from operations over outages to apps. */
+import type { PatinaClient } from "@patina/api/client";
 import { EXIT, messageOf } from "@patina/base";
 import { API, TIMELINE_PAGE } from "@patina/contract";
 import { mergeTimelines, type Timeline, type TimelineEntry } from "@patina/endpoints";
@@ -6,8 +7,9 @@ import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isUnreachable }
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
+import { askJournals } from "./ask-journals.js";
 import { limitUpTo, outcomeText, secondOf, whoText } from "./events.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 import { TIME_HELP, timeParameter } from "./typed-times.js";
 
 interface Flags extends CommonOptions {
@@ -27,32 +29,45 @@ export function addTimeline(program: Command): void {
 }
 
 async function timeline(flags: Flags): Promise<void> {
-  const fleet = await fleetOf(flags);
+  const fleet = await fleetToRead(flags);
   const found = await (flags.region === undefined ? ofFleet(fleet, flags) : ofCluster(fleet, flags.region, flags));
   print(flags.output, found, () => renderTable(["when", "cluster", "what", "details"], found.entries.map(rowOf)));
   for (const [kind, words] of Object.entries(KINDS)) {
     const count = found.more[kind as keyof typeof KINDS];
     if (count !== undefined) note(`left out at least ${count} of the ${words}: --limit shows more`);
   }
-  for (const { cluster, reason } of found.gaps) note(`changes of apps in ${cluster} may be missing: ${reason}`);
+  for (const { cluster, reason } of found.gaps)
+    note(`changes of apps in ${cluster === GLOBAL_CLUSTER ? "other regions" : cluster} may be missing: ${reason}`);
   for (const { cluster, reason } of found.missing) note(`missing ${cluster}: ${reason}`);
   if (found.missing.length > 0) process.exitCode = EXIT.unreachable;
 }
 
 /** An outage of the routers is a time to ask, so the regions then answer for themselves. */
 async function ofFleet(fleet: Fleet, flags: Flags): Promise<Timeline> {
-  const tolerantly = async (cluster: string): Promise<Partial<Timeline>> =>
-    ofCluster(fleet, cluster, flags).catch((thrown: unknown) => {
-      if (!isUnreachable(thrown)) throw thrown;
-      return { missing: [{ cluster, reason: messageOf(thrown) }] };
-    });
-  const routers = fleet.global.length === 0 ? {} : await tolerantly(GLOBAL_CLUSTER);
-  const regions = routers.entries === undefined ? Object.keys(fleet.regions) : [];
-  return mergeTimelines([routers, ...(await Promise.all(regions.map(tolerantly)))], flags.limit);
+  const missing = (cluster: string, thrown: unknown): Partial<Timeline> => {
+    if (!isUnreachable(thrown)) throw thrown;
+    const lacks = [{ cluster, reason: messageOf(thrown) }];
+    // Routers that nobody has named may not exist, so they do not make the command fail.
+    return agentsOfCluster(fleet, cluster).length === 0 && cluster === GLOBAL_CLUSTER
+      ? { gaps: lacks }
+      : { missing: lacks };
+  };
+  const whole = await askJournals(
+    fleet,
+    async (agent) => ofAgent(agent, flags),
+    ({ gaps }) => gaps.length === 0,
+  ).catch((thrown: unknown) => missing(GLOBAL_CLUSTER, thrown));
+  const regions = (whole.entries === undefined ? Object.keys(fleet.regions) : []).map(async (region) =>
+    ofCluster(fleet, region, flags).catch((thrown: unknown) => missing(region, thrown)),
+  );
+  return mergeTimelines([whole, ...(await Promise.all(regions))], flags.limit);
 }
 
-async function ofCluster(fleet: Fleet, cluster: string, { since, limit }: Flags): Promise<Timeline> {
-  const agent = await findAgent(agentsOfCluster(fleet, cluster), cluster);
+async function ofCluster(fleet: Fleet, cluster: string, flags: Flags): Promise<Timeline> {
+  return ofAgent(await findAgent(agentsOfCluster(fleet, cluster), cluster), flags);
+}
+
+async function ofAgent(agent: PatinaClient, { since, limit }: Flags): Promise<Timeline> {
   return agent.call(API.getTimeline, { query: { since, limit } });
 }
 

@@ -4,14 +4,14 @@ import { problemResponse, serveApi } from "@patina/api";
 import { authorizedFetch } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { findRouter } from "@patina/operator";
+import { findFleetAgent } from "@patina/operator";
 import { listenError, newKey } from "@patina/system";
 import type { Command } from "commander";
 import { Hono } from "hono";
 import { getCookie, setCookie } from "hono/cookie";
 import { timingSafeEqual } from "hono/utils/buffer";
 import { note } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 
 const HOST = "127.0.0.1";
 const TIMEOUT_MS = 25_000;
@@ -29,11 +29,11 @@ async function ui(options: CommonOptions & { readonly port: string }): Promise<v
   const port = Number(options.port);
   if (!/^\d+$/.test(options.port) || port > 65_535)
     throw new AppError("bad-request", `--port ${options.port}: not a number from 0 to 65535`);
-  const fleet = await fleetOf(options);
-  let router = await findRouter(fleet);
-  // A missing right, or a router without the page, is reported here, and not in the browser.
-  await router.call(API.getFleetOverview);
-  await router.text("/ui/");
+  const fleet = await fleetToRead(options);
+  let agent = await findFleetAgent(fleet);
+  // A missing right, or an agent without the page, is reported here, and not in the browser.
+  await agent.call(API.getFleet);
+  await agent.text("/ui/");
   // Other users of this host, and pages of other sites, reach the port too. They lack the key.
   const key = Buffer.from(newKey()).toString("base64url");
   const app = new Hono().onError((thrown) => problemResponse(thrown));
@@ -49,9 +49,9 @@ async function ui(options: CommonOptions & { readonly port: string }): Promise<v
     if (given !== undefined || pathname === "/") return c.redirect("/ui/");
     if (!OF_PAGE.test(pathname)) return c.notFound();
     const ask = async (): Promise<Response> =>
-      authorizedFetch(router.url + pathname + search, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+      authorizedFetch(agent.url + pathname + search, { signal: AbortSignal.timeout(TIMEOUT_MS) });
     const { body, status, headers } = await ask().catch(async () => {
-      router = await findRouter(fleet);
+      agent = await findFleetAgent(fleet);
       return ask();
     });
     return new Response(body, { status, headers: [...headers].filter(([name]) => PASSED_ON.includes(name)) });

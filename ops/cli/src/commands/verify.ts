@@ -12,13 +12,14 @@ import {
   agentsUnlikeMost,
   type Differences,
   digestsOf,
-  findRouter,
+  findAgent,
   type Fleet,
   type FleetAgent,
   type IndexCheck,
   isEqual,
   isIndexCorrect,
   isUnreachable,
+  knowingAll,
   lastingDifferences,
   lastingIndexErrors,
   lastingOpenMoves,
@@ -111,10 +112,12 @@ async function verify(options: VerifyFlags): Promise<void> {
   process.exitCode = exitStatusOf(clusters, index, moves);
 }
 
-/** Undefined if no router answers. The line of the global tier reports that already. */
+/** Undefined in a standalone fleet, which has no index, and if no router answers, which the line of the global tier reports. */
 async function indexOf(fleet: Fleet, { within }: VerifyFlags): Promise<IndexCheck | undefined> {
   try {
-    return await lastingIndexErrors(fleet, await findRouter(fleet), within * 1000);
+    const { kind, agents, what } = await knowingAll(fleet);
+    if (kind !== "routers") return undefined;
+    return await lastingIndexErrors(fleet, await findAgent(agents, what), within * 1000);
   } catch (thrown) {
     if (!isUnreachable(thrown)) throw thrown;
     note(`the index was not checked: ${messageOf(thrown)}`);

@@ -1,7 +1,7 @@
 /** `patina workers remove`: the one command that ends a host. It evicts the host, deletes its rows, and with `--revoke` shuts it out for good. */
 import { AppError, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { findRouter, type Fleet, waitUntil } from "@patina/operator";
+import { findFleetAgent, type Fleet, waitUntil } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -85,7 +85,7 @@ async function lastMachinesOf(fleet: Fleet, host: Host, flags: Flags): Promise<s
   const isRead = flags.dryRun === true || isOnTerminal();
   if (!isRead || client === undefined || machines === 0 || flags.former === true || flags.keepRows === true) return [];
   const { apps = [] } = await client.call(API.getWorker, { path: { name: worker }, query: { apps: true } });
-  const { only_here: stranded } = await effectOf(async () => findRouter(fleet), apps, { region, worker });
+  const { only_here: stranded } = await effectOf(async () => findFleetAgent(fleet), apps, { region, worker });
   return stranded?.length ? [`leave apps without a passing machine (${strandedText(stranded)})`] : [];
 }
 

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, durationMs, ERRORS, EXIT, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { findRouter, isUnreachable, learnApi, useCaller } from "@patina/operator";
+import { findFleetAgent, isUnreachable, learnApi, useCaller } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -15,7 +15,7 @@ import { announce, type EffectFlags, effectOf, printEffect, withEffect } from ".
 import { drainWith, orderingAgent, type WaitFlags, withWait } from "./draining.js";
 import { askRegions, findWorker } from "./find-worker.js";
 import { hostsText } from "./namesakes.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
 import { addRelease } from "./workers-release.js";
 import { addRemove } from "./workers-remove.js";
@@ -68,7 +68,7 @@ export function addWorkers(program: Command): void {
 }
 
 async function list(options: Flags & { readonly all?: boolean }): Promise<void> {
-  const answers = await askRegions(await fleetOf(options), options, async (client) =>
+  const answers = await askRegions(await fleetToRead(options), options, async (client) =>
     client.call(API.listWorkers, { query: { details: true } }),
   );
   if (answers.isAnyMissing) process.exitCode = EXIT.unreachable;
@@ -112,7 +112,7 @@ async function drain(name: string | undefined, options: DrainFlags): Promise<voi
   if (worker === undefined) return drainSelf(options);
   const fleet = await fleetOf(options);
   const { client, path, region, apps = [] } = await findWorker(fleet, worker, options);
-  const effect = await effectOf(async () => findRouter(fleet), apps, { region, worker });
+  const effect = await effectOf(async () => findFleetAgent(fleet), apps, { region, worker });
   if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
   await announce(options, { region, worker }, effect);
   const state = await drainWith(async (how) => client.call(API.drainWorker, { path, ...how }), options);

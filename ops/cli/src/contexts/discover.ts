@@ -14,9 +14,10 @@ import {
   learnApi,
   mapLimited,
   useCaller,
+  useOnlySockets,
 } from "@patina/operator";
 import { note } from "../output.js";
-import { rememberedFleet, rememberFleet } from "./remembered-fleets.js";
+import { rememberedFileOf, rememberedFleet, rememberFleet } from "./remembered-fleets.js";
 import { namesBehind } from "./tunnel-names.js";
 
 const TIMEOUT_MS = 3000;
@@ -40,6 +41,7 @@ interface Cluster {
   /** The agent that answered; undefined if none did. */
   readonly answered: string | undefined;
   readonly self?: Member;
+  readonly isStandalone?: boolean;
 }
 
 /** Throws the agent's error, and `agent-unreachable` if it does not answer and never has. */
@@ -50,7 +52,7 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   const timeoutMs = before === undefined ? ONLY_AGENT_TIMEOUT_MS : TIMEOUT_MS;
   const first = await clusterOfGiven(api, timeoutMs).catch(async (thrown: unknown) => {
     if (asAppError(thrown).code === "right-missing") return onlyAgentAt(api);
-    if (before !== undefined && isUnreachable(thrown)) return undefined;
+    if (before !== undefined && isUnreachable(thrown)) return regionWithoutRouters(before);
     const { code, message, hint } = asAppError(thrown);
     throw new AppError(
       code,
@@ -59,14 +61,52 @@ export async function discoverFleet(url: string): Promise<Fleet> {
     );
   });
   if (first !== undefined && "regions" in first) return first;
+  if (first?.isStandalone === true && before !== undefined && before.global.length > 0)
+    note(
+      `${first.name} says that it is standalone, but it had routers earlier. If you have set the fleet up anew, delete ${rememberedFileOf(api)}.`,
+    );
+  const fleet = await fleetAround(first === undefined ? [] : [first], before, timeoutMs);
+  const { successors: _, ...lasting } = fleet;
+  if (!isDeepStrictEqual(lasting, before)) rememberFleet(api, lasting);
+  return fleet;
+}
+
+/** The fleet as the agents behind these local sockets know it. Throws the first agent's error if none answers. */
+export async function discoverThrough(sockets: readonly string[]): Promise<Fleet> {
+  useOnlySockets();
+  const outcomes = await Promise.allSettled(
+    sockets.map(async (it) => enteredAt(await clusterAt(it, ONLY_AGENT_TIMEOUT_MS), it)),
+  );
+  const entered = outcomes.flatMap((it) => (it.status === "fulfilled" ? it.value : []));
+  const failures = outcomes.flatMap((it) => (it.status === "rejected" ? asAppError(it.reason) : []));
+  if (entered.length === 0) throw must(failures[0], "a socket");
+  for (const { message } of failures) note(`An agent of this host was left out: ${message}`);
+  // The store is left out, since its key and its credentials belong to the agents.
+  const { regions, global } = await fleetAround(entered, undefined, ONLY_AGENT_TIMEOUT_MS);
+  return { regions, global };
+}
+
+/** A fleet that had no routers may have some by now. If the given worker is down, only its peers can tell. */
+async function regionWithoutRouters(before: Fleet): Promise<Cluster | undefined> {
+  const [region] = Object.keys(before.regions);
+  return region === undefined || before.global.length > 0 ? undefined : findCluster(region, [], before);
+}
+
+/** Completes the clusters that have been asked already. */
+async function fleetAround(asked: readonly Cluster[], before: Fleet | undefined, timeoutMs: number): Promise<Fleet> {
+  const [first] = asked;
   const find = async (name: string, apis: readonly string[]): Promise<Cluster> =>
-    withUnheard(first?.name === name ? first : await findCluster(name, apis, before), apis, knownIn(before, name));
+    withUnheard(
+      asked.find((it) => it.name === name) ?? (await findCluster(name, apis, before)),
+      apis,
+      knownIn(before, name),
+    );
   const global = await find(GLOBAL_CLUSTER, first?.routers ?? []);
   const published = await regionsAt(global, timeoutMs).catch((thrown: unknown) => {
     if (before === undefined || !isUnreachable(thrown)) throw thrown;
   });
   const named = published ?? new Map(Object.keys(before?.regions ?? {}).map((name) => [name, []]));
-  if (first !== undefined && first.name !== GLOBAL_CLUSTER && !named.has(first.name)) named.set(first.name, []);
+  for (const { name } of asked) if (name !== GLOBAL_CLUSTER && !named.has(name)) named.set(name, []);
   learnPublished(named);
   const regions = await Promise.all([...named].map(async ([name, apis]) => find(name, apis)));
   const stores = [global, ...regions].flatMap(({ name, store }) =>
@@ -76,15 +116,14 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   // A host that came back as a new node, or in another region, has the address of its dead predecessor.
   const taken = new Set([global, ...regions].flatMap(({ up }) => up.map((agent) => agent.api)));
   const agentsIn = ({ up, down }: Cluster): FleetAgent[] => [...up, ...down.filter((agent) => !taken.has(agent.api))];
-  const fleet: Fleet = {
+  return {
     regions: Object.fromEntries(
       regions.map((it) => [it.name, agentsIn(it)] as const).filter(([, agents]) => agents.length > 0),
     ),
     global: agentsIn(global),
     ...(checkpoints === undefined ? {} : { checkpoints, checkpoints_by_cluster: Object.fromEntries(stores) }),
+    successors: successorsIn([global, ...regions]),
   };
-  if (!isDeepStrictEqual(fleet, before)) rememberFleet(api, fleet);
-  return { ...fleet, successors: successorsIn([global, ...regions]) };
 }
 
 function successorsIn(clusters: readonly Cluster[]): NonNullable<Fleet["successors"]> {
@@ -98,7 +137,12 @@ async function clusterOfGiven(api: string, timeoutMs: number): Promise<Cluster> 
   const cluster = await clusterBehind(api, timeoutMs);
   const { nodeId, meta } = must(cluster.self, "the agent that has answered");
   // The given address may be a load balancer's, so the agent's own comes first.
-  if (meta.api === api || (await nodeAt(meta.api)) === nodeId) return cluster;
+  return meta.api === api || (await nodeAt(meta.api)) === nodeId ? cluster : enteredAt(cluster, api);
+}
+
+/** Sends all requests for the agent that has answered to `api`. */
+function enteredAt(cluster: Cluster, api: string): Cluster {
+  const { meta } = must(cluster.self, "the agent that has answered");
   reachThrough(meta.api, api);
   learnApi(meta.api, cluster.name);
   const own = cluster.up.filter((it) => it.api === meta.api).map((it) => ({ ...it, through: api }));
@@ -221,7 +265,17 @@ async function clusterAt(api: string, timeoutMs: number, signal?: AbortSignal): 
   const awaited = new Set(setup?.down);
   const down = members.filter(({ nodeId }) => awaited.has(nodeId));
   const [store, routers] = [setup?.checkpoints ?? undefined, setup?.global ?? []];
-  return { name: cluster.name, up: agentsOf(up), down: agentsOf(down), unheard, store, routers, answered: api, self };
+  return {
+    name: cluster.name,
+    up: agentsOf(up),
+    down: agentsOf(down),
+    unheard,
+    store,
+    routers,
+    answered: api,
+    self,
+    isStandalone: setup?.standalone === true,
+  };
 }
 
 /** The agents that each region has published; undefined while the global tier is down. */

@@ -7,7 +7,7 @@ import { configDir } from "./contexts.js";
 
 export function rememberedFleet(api: string): Fleet | undefined {
   try {
-    return readFleet(fileOf(api));
+    return readFleet(rememberedFileOf(api));
   } catch {
     return undefined; // The next discovery replaces a missing or damaged file.
   }
@@ -15,12 +15,12 @@ export function rememberedFleet(api: string): Fleet | undefined {
 
 export function rememberFleet(api: string, fleet: Fleet): void {
   try {
-    writePublic(fileOf(api), `${JSON.stringify(fleet)}\n`);
+    writePublic(rememberedFileOf(api), `${JSON.stringify(fleet)}\n`);
   } catch {
     // Commands also have to work for a user without a home directory.
   }
 }
 
-function fileOf(api: string): string {
+export function rememberedFileOf(api: string): string {
   return join(configDir(), "fleets", `${createHash("sha256").update(api).digest("hex").slice(0, 16)}.json`);
 }

@@ -3,7 +3,7 @@ import { hostname, userInfo } from "node:os";
 import { PatinaClient, useOperation } from "@patina/api/client";
 import { messageOf } from "@patina/base";
 import { API, type ReportedAction } from "@patina/contract";
-import { agentsOfCluster, type Fleet } from "@patina/operator";
+import { agentsOfCluster, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -50,7 +50,10 @@ export class ReportedEvent {
   #agent: PatinaClient | undefined;
 
   constructor(fleet: Fleet, cluster: string, action: ReportedAction, subject: string) {
-    this.#apis = agentsOfCluster(fleet, cluster).map(({ api }) => api);
+    // Without routers, the workers record what concerns the whole fleet.
+    const isWithoutRouters = cluster === GLOBAL_CLUSTER && fleet.global.length === 0;
+    const agents = isWithoutRouters ? Object.values(fleet.regions).flat() : agentsOfCluster(fleet, cluster);
+    this.#apis = agents.map(({ api }) => api);
     this.#deed = { action, subject };
   }
 

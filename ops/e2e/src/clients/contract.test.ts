@@ -172,7 +172,8 @@ test("the tiers and the page", async () => {
   for (const route of [API.listRegionApps, API.getBorder, API.confirmWithdrawals]) await worker.call(route);
   await worker.call(API.getClusterReport, { query: { workers: true } });
   const ofMap = [API.listIndexedApps, API.getIndex, API.listRegions, API.listMapQuarantine, API.retryMapQuarantine];
-  for (const route of [...ofMap, API.getSwitches, API.getRoot, API.getFleetOverview]) await router.call(route);
+  for (const route of [...ofMap, API.getSwitches, API.getRoot, API.getFleetOverview, API.getOverview])
+    await router.call(route);
   await router.call({ ...API.getPageFile, path: "/ui/" });
   await router.call(API.setSwitches, { body: { features: ["hedge"] } });
   await router.call(API.listPlacements, { query: { region: "iad", withdrawn: true } });

@@ -177,7 +177,7 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
     await page.keyboard.type("gf");
     await expectTitle(/Everything is healthy/);
     const large = enlarged(await fleet.client("global-1").request<FleetOverview>("/v1/overview"));
-    await page.route("**/overview", async (route) =>
+    await page.route(/\/overview(\/fleet)?$/, async (route) =>
       route.fulfill({ json: route.request().url().includes("regions") ? large.region : large.fleet }),
     );
     onTestFinished(async () => page.unrouteAll({ behavior: "wait" }));

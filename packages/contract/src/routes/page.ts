@@ -1,4 +1,4 @@
-/** Routes of the web page. Routers serve it, and each region reports its own health to them. Durations are ages, so that the browser's clock does not matter. */
+/** Routes of the web page. Routers serve it, or the workers of a standalone fleet, and each region reports its own health. Durations are ages, so that the browser's clock does not matter. */
 import { z } from "zod";
 import { flag, text } from "../parameters.js";
 import { declare } from "../route.js";
@@ -36,6 +36,9 @@ const reportFields = () => {
       .object({ ageMs: z.number().nullable(), provedAgeMs: z.number().nullable(), waitingMs: waitingMs() })
       .nullable()
       .describe("Null without an object store. An age is null without such a checkpoint."),
+    routerHosts: strings()
+      .optional()
+      .describe(`The hosts of this cluster on which a router runs. Absent if they are not all known. ${NEWER}`),
     tiles: z
       .array(z.tuple([z.string(), tileState()]))
       .optional()
@@ -57,13 +60,23 @@ const regionOverview = named("RegionOverview", () =>
     apps: z.int(),
     location: location().nullable(),
     grade: indexGrade(),
-    heardAgeMs: z.number().nullable().describe("Null for a region that may publish and never has."),
+    heardAgeMs: z.number().nullable().describe("Null for a region that has never sent a heartbeat."),
     report: z
       .object({ ...reportFields(), ageMs: z.number(), tookMs: z.number() })
       .nullable()
       .describe("The last report, even if the region has fallen silent since."),
     failure: z.string().nullable().describe("Why the last request for a report failed."),
     waiting: z.string().optional().describe("Why agents without data wait, as they have noted in the store."),
+    standalone: z.literal(true).optional().describe("The region is the whole fleet, so it sends no heartbeats."),
+  }),
+);
+
+const fleetOverview = named("FleetOverview", () =>
+  z.object({
+    apps: z.int(),
+    regions: z.array(regionOverview()),
+    routers: clusterReport(),
+    hurt: hurtApps().optional().describe(NEWER),
   }),
 );
 
@@ -106,14 +119,13 @@ export const pageRoutes = declare({
     at: "GET /v1/overview",
     summary: "Sums up the health of every region.",
     right: "read",
-    answer: named("FleetOverview", () =>
-      z.object({
-        apps: z.int(),
-        regions: z.array(regionOverview()),
-        routers: clusterReport(),
-        hurt: hurtApps().optional().describe(NEWER),
-      }),
-    ),
+    answer: fleetOverview,
+  },
+  getOverview: {
+    at: "GET /v1/overview/fleet",
+    summary: "Sums up the health of every region, at a router or at a worker of a standalone fleet.",
+    right: "read",
+    answer: fleetOverview,
   },
   getRegionOverview: {
     at: "GET /v1/regions/:region/overview",

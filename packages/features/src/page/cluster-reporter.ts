@@ -2,7 +2,7 @@
 import { PatinaClient } from "@patina/api";
 import type { Answer, API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { isSupported, reportedIn, SEVERITIES } from "@patina/health";
+import { isSupported, reportedIn, routerHostsAmong, SEVERITIES } from "@patina/health";
 import { systemNow } from "@patina/system";
 import type { ClusterReport, WorkerState } from "./documents.js";
 import { Roster } from "./roster.js";
@@ -21,6 +21,7 @@ type Notice = ClusterReport["notices"][number];
 export class ClusterReporter {
   readonly #daemon: Daemon;
   readonly #differs: (node: string) => boolean;
+  readonly #routers: (() => readonly string[]) | undefined;
   /** By node. A member that refuses this agent's certificate gives no reasons. */
   readonly #readiness = new Map<string, Answer<typeof API.getReadiness>>();
   /** Changed rows by second. */
@@ -29,7 +30,8 @@ export class ClusterReporter {
   #roundMs = -Infinity;
   #turn = 0;
 
-  constructor(daemon: Daemon, differs: (node: string) => boolean) {
+  constructor(daemon: Daemon, differs: (node: string) => boolean, routers?: () => readonly string[]) {
+    this.#routers = routers;
     this.#daemon = daemon;
     this.#differs = differs;
     daemon.onEvent((event) => {
@@ -48,7 +50,12 @@ export class ClusterReporter {
   report(isDetailed: boolean, named?: string): ClusterReport {
     const roster = new Roster(this.#daemon, (node) => this.#stateOfRunning(node));
     this.#askSome(roster.running);
-    const summary = { ...roster.summary((node) => this.#readiness.get(node)?.reasons), notices: this.#notices(roster) };
+    const routerHosts = routerHostsAmong(roster.apis, this.#routers?.());
+    const summary = {
+      ...roster.summary((node) => this.#readiness.get(node)?.reasons),
+      notices: this.#notices(roster),
+      ...(routerHosts && { routerHosts }),
+    };
     if (!isDetailed && named === undefined) return summary;
     const tiles = [...roster.states].map(([node, state]) => [roster.nameOf(node), state] as const);
     if (named !== undefined) {

@@ -1,74 +1,88 @@
-/** The web page: routers serve it, and each region reports its own health to them. Manual: ops/guide/operate/monitoring.md#the-web-page. */
+/** The web page: routers serve it, or the workers of a standalone fleet. Manual: ops/guide/operate/monitoring.md#the-web-page. */
 import { serve } from "@patina/api";
+import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
 import { factsOfRegion } from "@patina/health";
 import { z } from "zod";
 import type { GlobalContext, RegionalContext } from "../context.js";
-import { lazy, notConfigured } from "../on-demand.js";
-import { appsQuestionOf } from "./apps-question.js";
+import { lazy } from "../on-demand.js";
 import { watchConditions } from "./conditions-metrics.js";
-import { heartbeatOf } from "./heartbeats.js";
+import { addFleetRoutes } from "./fleet-routes.js";
 import { overviewOf } from "./overview.js";
+import { routerSource } from "./router-source.js";
 
 export type { FleetOverview, RegionOverview, WorkerState } from "./documents.js";
 
 const sections = {
   ui: z
-    .strictObject({ enabled: z.boolean().default(false).describe("Serves the page at `/ui/`.") })
+    .strictObject({
+      enabled: z
+        .boolean()
+        .default(false)
+        .describe("Serves the page at `/ui/`. A worker does so only in a standalone fleet."),
+    })
     .prefault({})
     .describe("The web page."),
 };
 
 export const globalPage: Feature<GlobalContext, typeof sections> = {
   sections,
-  start({ daemon, routes, rib, regions, agents, index }, config) {
-    const parts = { rib, regions, agents, index, own: overviewOf(daemon) };
-    // `patina status` reads the fleet's health here too, so only the page's files and the store's listings need `ui.enabled`.
-    const data = lazy(async () => new (await import("./page-data.js")).PageData(parts));
-    const page = lazy(async () => {
-      if (!config.ui.enabled) throw notConfigured("the web page", "ui.enabled");
-      return { data: await data(), serve: (await import("./page-files.js")).pageFiles() };
-    });
+  start(context, config) {
+    const { daemon, routes, regions, agents } = context;
+    const own = overviewOf(daemon);
+    const source = routerSource(context, own);
+    const data = lazy(async () => new (await import("./page-data.js")).PageData({ ...source, own }));
     const factsOf = (region: string) => {
       const failure = agents.isLost(region) ? "this router counts it as lost" : null;
-      return factsOfRegion({ region, ...heartbeatOf(rib, region), failure, report: null });
+      return factsOfRegion({ region, ...source.standingOf(region), failure, report: null });
     };
     watchConditions(daemon, "global", () => ({ regions: regions().map(factsOf) }));
-    serve(routes, API.getRoot, (c) => c.redirect("/ui/"));
-    serve(routes, API.getPageFile, async (c) => (await page()).serve(c));
+    addFleetRoutes(routes, { data, isPageOn: config.ui.enabled });
     serve(routes, API.getFleetOverview, async () => await (await data()).fleet());
-    serve(routes, API.listAppHealth, async (c) => await (await data()).apps.page(appsQuestionOf(c.req.query())));
-    serve(routes, API.findWorkers, async (c) => await (await data()).findWorkers(c.req.query("contains") ?? ""));
-    serve(routes, API.getRegionOverview, async (c) => await (await data()).region(c.req.param("region")));
-    serve(
-      routes,
-      API.getWorkerOverview,
-      async (c) => await (await data()).worker(c.req.param("region"), c.req.param("name")),
-    );
-    serve(
-      routes,
-      API.listRegionRestorePoints,
-      async (c) => await (await page()).data.restorePoints(c.req.param("region")),
-    );
-    serve(
-      routes,
-      API.previewRegionRestore,
-      async (c) => await (await page()).data.preview(c.req.param("region"), c.req.param("id")),
-    );
   },
 };
 
-export const regionalPage: Feature<RegionalContext> = {
-  sections: {},
-  start({ daemon, routes, knownHurt }) {
+export const regionalPage: Feature<RegionalContext, typeof sections> = {
+  sections,
+  start({ daemon, routes, knownHurt, standalone, routers = () => [] }, config) {
     const { name: region } = daemon.store.cluster;
-    const { reporter, restorePoints } = overviewOf(daemon);
+    const own = overviewOf(daemon, routers);
+    const { reporter, restorePoints } = own;
     watchConditions(daemon, region, () => ({ hurt: knownHurt?.() }));
     serve(routes, API.getClusterReport, async (c) =>
       (await reporter()).report(c.req.query("workers") === "true", c.req.query("named")),
     );
     serve(routes, API.listRestorePoints, async () => await (await restorePoints()).list(region));
     serve(routes, API.previewRestore, async (c) => await (await restorePoints()).preview(region, c.req.param("id")));
+    if (standalone === undefined) return;
+    const loaded = lazy(async () => {
+      const source = (await import("./standalone-source.js")).standaloneSource(daemon, standalone);
+      return { map: source.map, data: new (await import("./page-data.js")).PageData({ ...source, own }) };
+    });
+    addFleetRoutes(routes, {
+      isPageOn: config.ui.enabled,
+      assertAnswers() {
+        if (!standalone.isStandalone()) throw notStandalone(region, routers());
+      },
+      async data() {
+        const { map, data } = await loaded();
+        await map.refresh();
+        return data;
+      },
+    });
   },
 };
+
+function notStandalone(region: string, [router]: readonly string[]): AppError {
+  return new AppError(
+    "switched-off",
+    `this worker cannot answer for the whole fleet, because ${region} is not standalone`,
+    {
+      hint:
+        router === undefined
+          ? `Ask a router. If ${region} is your only region, set global.standalone = true on all of its workers.`
+          : `Ask a router, such as ${router}.`,
+    },
+  );
+}

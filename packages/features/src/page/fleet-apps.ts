@@ -4,11 +4,10 @@
  */
 import { API, type GivenAnswer, HURT_APPS_MAX } from "@patina/contract";
 import { type AppPlace, type AppState, appStateOf, AppTally, type HurtApps } from "@patina/health";
-import type { Rib } from "@patina/placement";
 import { Slices } from "@patina/system";
 import { LRUCache } from "lru-cache";
-import type { GlobalContext, RegionRequests } from "../context.js";
 import type { RegionHurtApps } from "./documents.js";
+import type { FleetSource } from "./fleet-source.js";
 import { Latest } from "./latest.js";
 
 type Page = GivenAnswer<typeof API.listAppHealth>;
@@ -23,14 +22,9 @@ export interface AppsQuestion {
   readonly after: string;
 }
 
-export interface FleetAppsParts {
-  readonly rib: Rib;
-  /** Those that have published. */
-  readonly regions: () => readonly string[];
-  readonly agents: RegionRequests;
+export interface FleetAppsParts extends Pick<FleetSource, "map" | "mapped" | "agents" | "index"> {
   /** Whether the region does not answer. */
   readonly isSilent: (region: string) => Promise<boolean>;
-  readonly index: GlobalContext["index"];
 }
 
 interface Counted {
@@ -81,7 +75,7 @@ export class FleetApps {
     });
     const next = names.length > limit ? (apps.at(-1)?.app ?? null) : null;
     return {
-      total: this.#parts.rib.fib.size,
+      total: this.#parts.map.size,
       hurt: counted.hurt,
       apps: apps.filter(({ regions }) => regions.length > 0),
       next,
@@ -94,7 +88,7 @@ export class FleetApps {
     if (last !== undefined && failure === null) return last.value;
     const none = new AppTally().apps;
     return {
-      hurt: { down: none, degraded: none, uncounted: this.#parts.regions() },
+      hurt: { down: none, degraded: none, uncounted: this.#parts.mapped() },
       causes: new Map(),
       down: [],
       degraded: [],
@@ -131,7 +125,7 @@ export class FleetApps {
   async *#indexAfter(after: string): AsyncGenerator<readonly string[]> {
     const slices = new Slices();
     for (let last: string | undefined = after; last !== undefined; await slices.next()) {
-      const names = this.#parts.rib.fib.appsAfter(last, APPS_PER_TURN);
+      const names = this.#parts.map.appsAfter(last, APPS_PER_TURN);
       yield names;
       last = names.at(-1);
     }
@@ -169,9 +163,9 @@ export class FleetApps {
 
   /** By region. Undefined for one that has not said. */
   async #lists(): Promise<Map<string, RegionHurtApps | undefined>> {
-    const { regions, agents, isSilent } = this.#parts;
+    const { mapped, agents, isSilent } = this.#parts;
     const silent: string[] = [];
-    const asked = regions().map(async (region) => {
+    const asked = mapped().map(async (region) => {
       const ask = async () => agents.ask(region, async (client) => client.call(API.listHurtApps));
       const answer = this.#answers.get(region) ?? new Latest(ask, EVERY_MS);
       this.#answers.set(region, answer);
@@ -194,7 +188,7 @@ export class FleetApps {
     let walked = 0;
     for await (const names of this.#indexAfter("")) {
       for (const app of names) {
-        for (const route of this.#parts.rib.fib.lookup(app))
+        for (const route of this.#parts.map.lookup(app))
           if (route.class === "serving") served.get(route.region)?.push(app);
       }
       walked += names.length;
@@ -210,7 +204,7 @@ export class FleetApps {
   /** A region may name an app before the index has it. */
   #placesOf(app: string, causes: Counted["causes"]): AppPlace[] {
     const places = new Map<string, AppPlace>(
-      this.#parts.rib.fib.lookup(app).map((it) => [it.region, { region: it.region, class: it.class }]),
+      this.#parts.map.lookup(app).map((it) => [it.region, { region: it.region, class: it.class }]),
     );
     for (const [region, own] of causes) {
       const cause = own.get(app);

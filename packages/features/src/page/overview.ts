@@ -14,10 +14,11 @@ export interface Overview {
   readonly restorePoints: () => Promise<RestorePointReader>;
 }
 
-export function overviewOf(daemon: Daemon): Overview {
+/** A worker gives `routers`, the URLs of the routers that it knows. */
+export function overviewOf(daemon: Daemon, routers?: () => readonly string[]): Overview {
   const differs = watchDifferences(daemon);
   return {
-    reporter: lazy(async () => new (await import("./cluster-reporter.js")).ClusterReporter(daemon, differs)),
+    reporter: lazy(async () => new (await import("./cluster-reporter.js")).ClusterReporter(daemon, differs, routers)),
     restorePoints: lazy(
       async () => new (await import("./restore-points.js")).RestorePointReader(daemon.checkpointStore),
     ),

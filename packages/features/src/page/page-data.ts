@@ -5,7 +5,6 @@ import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { systemNow } from "@patina/system";
 import { LRUCache } from "lru-cache";
-import type { GlobalContext } from "../context.js";
 import type {
   ClusterReport,
   FleetOverview,
@@ -16,11 +15,11 @@ import type {
   WorkerReport,
 } from "./documents.js";
 import { FleetApps } from "./fleet-apps.js";
-import { heartbeatOf } from "./heartbeats.js";
+import type { FleetSource } from "./fleet-source.js";
 import { Latest } from "./latest.js";
 import type { Overview } from "./overview.js";
 
-export interface PageParts extends Pick<GlobalContext, "rib" | "regions" | "agents" | "index"> {
+export interface PageParts extends FleetSource {
   readonly own: Overview;
 }
 
@@ -49,22 +48,21 @@ export class PageData {
     this.#parts = parts;
     this.apps = new FleetApps({
       ...parts,
-      regions: () => parts.regions().filter((region) => parts.rib.regions.has(region)),
       isSilent: async (region) => (await this.#reportOf(region, false)).failure !== null,
     });
   }
 
   async fleet(): Promise<FleetOverview> {
-    const { rib, own, regions: names } = this.#parts;
+    const { map, regions: names } = this.#parts;
     const asked = names()
       .toSorted()
       .map(async (region) => this.#overview(region, false));
-    const [regions, hurt, reporter] = await Promise.all([
+    const [regions, hurt, routers] = await Promise.all([
       Promise.all(asked),
       this.apps.hurt(PATIENCE_MS),
-      own.reporter(),
+      this.#parts.routers(),
     ]);
-    return { apps: rib.fib.size, regions, routers: { ...reporter.report(false), events: reporter.events() }, hurt };
+    return { apps: map.size, regions, routers, hurt };
   }
 
   /** Throws `region-unknown`, and as the region does. */
@@ -125,7 +123,7 @@ export class PageData {
   /** Undefined for a region that is down. Its checkpoints matter most then, and the router's own store usually has them. */
   async #ask<T>(region: string, request: (client: PatinaClient) => Promise<T>): Promise<T | undefined> {
     const { failure } = await this.#reportOf(region, false);
-    if (failure !== null || heartbeatOf(this.#parts.rib, region).grade !== "fresh") return undefined;
+    if (failure !== null || this.#parts.standingOf(region).grade !== "fresh") return undefined;
     return this.#parts.agents.ask(region, request);
   }
 
@@ -142,16 +140,13 @@ export class PageData {
   }
 
   async #overview(region: string, isDetailed: boolean): Promise<RegionOverview> {
-    const { rib } = this.#parts;
+    const { map, standingOf } = this.#parts;
     const { report, failure } = await this.#reportOf(region, isDetailed);
-    const { generation = 0, location = null } = rib.regions.get(region) ?? {};
     const waiting = failure === null ? undefined : await this.#waitingIn(region);
     return {
       region,
-      generation,
-      apps: rib.fib.appsIn(region),
-      location,
-      ...heartbeatOf(rib, region),
+      apps: map.appsIn(region),
+      ...standingOf(region),
       report,
       failure,
       ...(waiting !== undefined && { waiting }),

@@ -6,8 +6,8 @@ import { gzipSync } from "node:zlib";
 import { must } from "@patina/base";
 import type { Context } from "hono";
 
-/** bundle.mjs writes the files beside the bundled global agent, which this code is a part of. */
-const PAGE_DIR = new URL("./page/", import.meta.url);
+/** bundle.mjs writes the files beside the bundled router. This code runs in `global/bundle` or in `regional/bundle`. */
+const PAGE_DIR = new URL("../../global/bundle/page/", import.meta.url);
 const TYPES: Readonly<Record<string, string>> = {
   ".html": "text/html",
   ".js": "text/javascript",

@@ -29,6 +29,11 @@ export class Roster {
     return new Map([...this.#members].flatMap(([node, { state, api }]) => (state === "alive" ? [[node, api]] : [])));
   }
 
+  /** The API of every member, running or not. Undefined for a member that gossip does not know. */
+  get apis(): (string | undefined)[] {
+    return [...this.states.keys()].map((node) => this.#members.get(node)?.api);
+  }
+
   nameOf(node: string): string {
     const name = this.#daemon.store.workers.all().get(node);
     if (name === undefined) return this.#addressOf(node) ?? node.slice(0, 8);

@@ -10,7 +10,7 @@ import { AppShares } from "./app-shares.js";
 import { usePolled } from "./data.js";
 import { regionPath, workerPath } from "./navigation.js";
 import { Badge, Facts, Headline, Panel, Share, Table, Tiles, Waiting } from "./parts.js";
-import { APP_TONES, type Tone, TONE_ORDER } from "./tones.js";
+import { APP_TONES, serverOf, type Tone, TONE_ORDER } from "./tones.js";
 
 type Region = PlacedRegion & RegionMachines & { readonly leftOut?: number };
 type Answer = Pick<Placement, "endpoints"> & {
@@ -30,7 +30,7 @@ interface Machine {
 const SOURCES = { region: "the region", kept: "this router's memory", index: "the index alone" };
 
 export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): JSX.Element {
-  const polled = usePolled<Answer>(`/v1/apps/${encodeURIComponent(app)}/placement`, 1000);
+  const polled = usePolled<Answer>(`/v1/apps/${encodeURIComponent(app)}/placement?everywhere=true`, 1000);
   const [judged] = usePolled<AppHealthPage>(`/v1/overview/apps?app=${encodeURIComponent(app)}`, 1000).data?.apps ?? [];
   if (polled.data === undefined) return <Waiting {...polled} />;
   const regions = polled.data.regions.toSorted((a, b) => a.region.localeCompare(b.region));
@@ -146,10 +146,12 @@ function RegionCard({
             "Machines passing",
             isLive ? passing : source === "index" ? "unknown" : <small>last known: {passing}</small>,
           ],
-          [
-            "The index says",
-            `${of.class ?? "nothing yet"}, ${ago(fleet.regions.find((it) => it.region === region)?.heardAgeMs)}`,
-          ],
+          serverOf(fleet) === "worker"
+            ? ["Class", of.class ?? "unknown"]
+            : [
+                "The index says",
+                `${of.class ?? "nothing yet"}, ${ago(fleet.regions.find((it) => it.region === region)?.heardAgeMs)}`,
+              ],
           ["Answer from", `${SOURCES[source]}, ${ago(ageMs)}`],
         ]}
       />

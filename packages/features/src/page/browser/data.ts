@@ -55,6 +55,6 @@ async function fetchOnce<T>(path: string): Promise<Polled<T>> {
     const { detail, hint = "" } = data as { detail: string; hint?: string };
     return { error: { status: response.status, text: `${detail}. ${hint}` } };
   } catch {
-    return { error: { status: 0, text: "The router does not answer." } };
+    return { error: { status: 0, text: "The agent does not answer." } };
   }
 }

@@ -7,7 +7,7 @@ import { AppList } from "./app-list.js";
 import { Events } from "./events.js";
 import { regionPath } from "./navigation.js";
 import { Badge, type Fact, Facts, Headline, Panel, Share, Table } from "./parts.js";
-import { standingOf, TONE_ORDER, workerCount } from "./tones.js";
+import { serverOf, standingOf, TONE_ORDER, workerCount } from "./tones.js";
 import { Verdict } from "./verdict.js";
 import { WorldMap } from "./world-map.js";
 
@@ -16,6 +16,7 @@ const CARDS_MAX = 9;
 
 export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boolean }): JSX.Element {
   const { apps, routers } = fleet;
+  const server = serverOf(fleet);
   const rank = (region: RegionOverview): number => TONE_ORDER.indexOf(standingOf(region).tone);
   const regions = fleet.regions.toSorted((a, b) => rank(a) - rank(b));
   const findings = judgeFleet(factsOfFleet(fleet));
@@ -32,14 +33,17 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
         isOpen={regions.some(({ report }) => report === null)}
       />,
     ],
-    ["Routers running", <Share part={routers.workers.alive ?? 0} whole={workerCount(routers)} />],
+    server === "router"
+      ? ["Routers running", <Share part={routers.workers.alive ?? 0} whole={workerCount(routers)} />]
+      : ["Routers", <small>none needed</small>],
     ["Apps", number(apps)],
   ];
   return (
     <>
       {isOld ? (
         <Headline tone="idle" title="The fleet's health is unknown">
-          Open this page at another router.
+          Open this page at{" "}
+          {server === "router" ? "another router" : "another worker, or at a router if you have added some"}.
         </Headline>
       ) : findings.length > 0 ? (
         <Verdict findings={findings} />
@@ -65,13 +69,15 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
         </div>
       )}
       <AppList text="" fleet={fleet} />
-      <Events title="Events of the global tier" events={routers.events} command="patina events --global" />
+      {server === "router" && (
+        <Events title="Events of the global tier" events={routers.events} command="patina events --global" />
+      )}
     </>
   );
 }
 
 /** Of a silent region, only the last known figures are shown, and they say so. */
-export function regionFacts({ apps, heardAgeMs, report, failure }: RegionOverview): Fact[] {
+export function regionFacts({ apps, heardAgeMs, report, failure, standalone }: RegionOverview): Fact[] {
   const isLive = failure === null;
   const since = (which: "ageMs" | "provedAgeMs"): string => {
     if (report === null) return "unknown";
@@ -87,7 +93,7 @@ export function regionFacts({ apps, heardAgeMs, report, failure }: RegionOvervie
       isLive ? (running ?? "unknown") : <small>{running === null ? "unknown" : <>last known: {running}</>}</small>,
     ],
     ["Apps", isLive ? number(apps) : <small>last known: {number(apps)}</small>],
-    ["Heartbeat", ago(heardAgeMs)],
+    ...(standalone ? [] : [["Heartbeat", ago(heardAgeMs)] satisfies Fact]),
     [
       "Backup",
       ageMs === null ? since("ageMs") : isTold ? backlogText(waitingMs) : <small>last known: {since("ageMs")}</small>,

@@ -11,6 +11,7 @@ import { Badge, Facts, Headline, Waiting } from "./parts.js";
 import { RegionView } from "./region-view.js";
 import { TimeView } from "./time-view.js";
 import { TimelineView } from "./timeline-view.js";
+import { serverOf } from "./tones.js";
 import { FoundWorkerList, WorkerView } from "./worker-view.js";
 
 const OLD_AFTER_MS = 5000;
@@ -24,7 +25,7 @@ const KEYS = [
 
 function Page(): JSX.Element {
   const { pathname, searchParams } = useAddress();
-  const polled = usePolled<FleetOverview>("/v1/overview", 1000);
+  const polled = usePolled<FleetOverview>("/v1/overview/fleet", 1000);
   const ageMs = useAgeMs(polled.atMs);
   const isOld = ageMs > OLD_AFTER_MS && !document.hidden;
   const [kind = "", name = "", part = "", worker = ""] = pathname.slice(FLEET.length).split("/").map(decoded);
@@ -59,7 +60,8 @@ function Page(): JSX.Element {
       <main tabIndex={-1} class={isOld ? "old" : ""}>
         {isOld && (
           <p class="banner" role="alert">
-            This router does not answer. The page shows its last data, and keeps trying.
+            {polled.error?.status ? polled.error.text : `This ${serverOf(polled.data)} does not answer.`} The page shows
+            its last data, and keeps trying.
           </p>
         )}
         {kind !== "" && <Trail kind={kind} name={name} part={part} worker={worker} />}

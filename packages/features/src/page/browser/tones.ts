@@ -1,6 +1,6 @@
 /** The colours and words for states. How severe a state is comes from the judge. */
 import { type AppState, factsOfRegion, type Finding, judgeFleet, severityOf, type Severity } from "@patina/health";
-import type { ClusterReport, RegionOverview, WorkerState } from "../documents.js";
+import type { ClusterReport, FleetOverview, RegionOverview, WorkerState } from "../documents.js";
 
 export type Tone = "good" | "warn" | "bad" | "idle";
 export const TONE_ORDER: readonly Tone[] = ["bad", "warn", "good", "idle"];
@@ -24,6 +24,11 @@ export const WORKER_STATES: Readonly<Record<WorkerState, { tone: Tone; word: str
   suspect: { tone: "idle", word: "slow to answer" },
   alive: { tone: "good", word: "running" },
 };
+
+/** The kind of agent that serves this page. */
+export function serverOf(fleet: FleetOverview | undefined): "router" | "worker" {
+  return fleet?.regions[0]?.standalone === true ? "worker" : "router";
+}
 
 export function workerCount(report: ClusterReport | null): number {
   return Object.values(report?.workers ?? {}).reduce((sum, some) => sum + some, 0);

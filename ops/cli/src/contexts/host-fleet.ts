@@ -1,0 +1,38 @@
+/** The last way to find a fleet: through the sockets of this host's own agents. Manual: ops/guide/operate/monitoring.md#on-a-host. */
+import { AppError, asAppError } from "@patina/base";
+import { entrancesOf, type Fleet, GLOBAL_CLUSTER, noFleetAt, noteEntrance } from "@patina/operator";
+import { note } from "../output.js";
+import { discoverThrough } from "./discover.js";
+import { isAgentHost, localSockets } from "./local-agent.js";
+
+const CHECK_AGENT =
+  "To read through this host's agent, run the command as root, and check that the agent is running: `systemctl status 'patina-*'`.";
+const ONLY_READING =
+  "This host's local socket is only for commands that read from one agent, such as `patina status`. Run this command where you keep the fleet's directory, or name an agent with --addr and use a credential.";
+
+/** Throws `fleet-unknown` if there is no socket. */
+export async function fleetOfHost(): Promise<Fleet> {
+  const sockets = localSockets().map(({ url }) => url);
+  if (sockets.length === 0) throw onAgentHost(`${CHECK_AGENT} Or name another agent with --addr.`);
+  const fleet = await discoverThrough(sockets).catch((thrown: unknown) => {
+    const { code, message } = asAppError(thrown);
+    throw new AppError(code, message, { cause: thrown, hint: CHECK_AGENT });
+  });
+  noteEntrance(fleet);
+  const clusters = entrancesOf(fleet).map(({ cluster }) => cluster);
+  if (fleet.global.length > 0 && !clusters.includes(GLOBAL_CLUSTER))
+    note(
+      `Reading through this host's worker, which has only the data of ${clusters.join(", ")}. For other regions, use a router's host.`,
+    );
+  return fleet;
+}
+
+/** For a command that may not use the sockets. */
+export function notThroughSockets(): AppError {
+  return onAgentHost(ONLY_READING);
+}
+
+function onAgentHost(hint: string): AppError {
+  const unnamed = noFleetAt();
+  return isAgentHost() ? new AppError(unnamed.code, unnamed.message, { hint }) : unnamed;
+}

@@ -1,0 +1,64 @@
+/** A standalone region's apps, in the form of a router's map. The worker reads them from its tables, and only while somebody asks. */
+import { monotonicMs } from "@patina/system";
+import type { StandaloneRegion } from "../context.js";
+import type { AppMap } from "./fleet-source.js";
+
+/** A list is reused for ten times as long as it took to read, so that open pages cannot keep a large region's worker busy. */
+const KEPT_PER_READING_MS = 10;
+
+export class RegionMap implements AppMap {
+  readonly #region: string;
+  readonly #tables: StandaloneRegion;
+  #classes: ReadonlyMap<string, string> = new Map();
+  #names: readonly string[] = [];
+  #wasCurrent = false;
+  #reading: Promise<void> | undefined;
+  #keptUntilMs = -Infinity;
+
+  constructor(region: string, tables: StandaloneRegion) {
+    this.#region = region;
+    this.#tables = tables;
+  }
+
+  /** False if the map may lack apps, because the worker is behind its region or was behind at the last reading. */
+  get isComplete(): boolean {
+    return this.#wasCurrent && this.#tables.isWholeFleet();
+  }
+
+  get size(): number {
+    return this.#names.length;
+  }
+
+  /** Reads the apps again if that is due. Concurrent callers share one reading. */
+  async refresh(): Promise<void> {
+    if (monotonicMs() < this.#keptUntilMs) return;
+    await (this.#reading ??= this.#read().finally(() => (this.#reading = undefined)));
+  }
+
+  appsIn(region: string): number {
+    return region === this.#region ? this.size : 0;
+  }
+
+  appsAfter(after: string, count: number): readonly string[] {
+    let [low, high] = [0, this.size];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#names[middle] ?? "") > after) high = middle;
+      else low = middle + 1;
+    }
+    return this.#names.slice(low, low + count);
+  }
+
+  lookup(app: string): ReturnType<AppMap["lookup"]> {
+    const found = this.#classes.get(app);
+    return found === undefined ? [] : [{ region: this.#region, class: found }];
+  }
+
+  async #read(): Promise<void> {
+    const [beganMs, wasCurrent] = [monotonicMs(), this.#tables.isWholeFleet()];
+    this.#classes = await this.#tables.appClasses();
+    this.#names = [...this.#classes.keys()].sort();
+    this.#wasCurrent = wasCurrent;
+    this.#keptUntilMs = beganMs + KEPT_PER_READING_MS * (monotonicMs() - beganMs);
+  }
+}

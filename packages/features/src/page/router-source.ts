@@ -1,0 +1,26 @@
+/** The fleet as a router knows it from its index. */
+import { defaultRouterConfig, gradeOf } from "@patina/placement";
+import { systemNow } from "@patina/system";
+import type { GlobalContext } from "../context.js";
+import type { FleetSource } from "./fleet-source.js";
+import type { Overview } from "./overview.js";
+
+export function routerSource({ rib, regions, agents, index }: GlobalContext, own: Overview): FleetSource {
+  return {
+    regions,
+    agents,
+    index,
+    map: rib.fib,
+    mapped: () => regions().filter((region) => rib.regions.has(region)),
+    standingOf(region) {
+      const state = rib.regions.get(region);
+      const { generation = 0, location = null } = state ?? {};
+      const { grade, ageMs } = gradeOf(state, systemNow(), defaultRouterConfig);
+      return { generation, location, grade, heardAgeMs: state === undefined ? null : Math.round(ageMs) };
+    },
+    async routers() {
+      const reporter = await own.reporter();
+      return { ...reporter.report(false), events: reporter.events() };
+    },
+  };
+}

@@ -1,0 +1,44 @@
+/** The fleet as a worker knows it, if its region is the whole fleet. The worker asks itself whatever a router would ask the region. */
+import { PatinaClient } from "@patina/api";
+import { AppError } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import type { StandaloneRegion } from "../context.js";
+import type { FleetSource } from "./fleet-source.js";
+import { RegionMap } from "./region-map.js";
+
+const TIMEOUT_MS = 2000;
+
+export function standaloneSource(daemon: Daemon, own: StandaloneRegion): FleetSource & { readonly map: RegionMap } {
+  const { name: region, generation } = daemon.store.cluster;
+  const map = new RegionMap(region, own);
+  const self = new PatinaClient(daemon.apiUrl, { timeoutMs: TIMEOUT_MS });
+  return {
+    map,
+    regions: () => [region],
+    mapped: () => [region],
+    agents: { isLost: () => false, ask: async (_, request) => request(self) },
+    index: {
+      get isLoaded() {
+        return map.isComplete;
+      },
+      assertLoaded() {
+        if (map.isComplete) return;
+        throw new AppError(
+          "not-ready",
+          `this worker is not in step with the other workers of ${region}, so it cannot list all apps`,
+          {
+            hint: "Ask another worker. `patina status` shows which workers are down or cut off.",
+          },
+        );
+      },
+    },
+    standingOf: () => ({
+      generation,
+      location: own.location ?? null,
+      grade: "fresh",
+      heardAgeMs: null,
+      standalone: true,
+    }),
+    routers: async () => ({ by: "", workers: {}, unwell: [], notices: [], checkpoints: null }),
+  };
+}

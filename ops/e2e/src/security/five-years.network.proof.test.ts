@@ -70,30 +70,33 @@ async function askAsPerson(): Promise<void> {
 
 async function askAsProgram(token: string): Promise<void> {
   const ca = join(site.home, "patina-fleet/authorities/global/ca.crt");
-  const url = "https://global-1.internal:8080/v1/apps/hello/endpoints";
+  const url = "https://iad-1.internal:8081/v1/apps/hello/endpoints";
   expect(await outputOf(site.fleet.host("iad-1").run([process.execPath, "-e", ASK, url, ca, token]))).toBe("200\n");
 }
 
 function bootLine(host: Host, token: string): CommandLine {
-  return site.on(host, ...site.program, "join", "https://iad-2.internal:8080", "--token", token, "--name", host.name);
+  return site.on(host, ...site.program, "join", "https://iad-8.internal:8080", "--token", token, "--name", host.name);
 }
 
 const OPTIONS = { ...needsRealNetwork("haproxy", "curl"), timeout: 1_500_000 };
 
 test("five years pass without a login and without a failed request", OPTIONS, async () => {
-  site = await AsPrinted.start({ ...FIRST_HOSTS, iad: 6 });
+  site = await AsPrinted.start({ ...FIRST_HOSTS, iad: 8 });
   const { fleet } = site;
-  const [proxy, steady, latecomer] = [fleet.host("iad-1"), fleet.host("iad-3"), fleet.host("iad-6")];
+  const [proxy, steady, latecomer] = [fleet.host("iad-1"), fleet.host("iad-7"), fleet.host("iad-6")];
   const [sleeper, revoked] = [fleet.host("iad-4"), fleet.host("iad-5")];
   Object.assign(site.env, proxy.env); // The operator's computer has the hosts' time.
   await followFirstSteps(site);
-  await site.deliver(await site.patina("fleet", "add", "iad-2", ...IAD, "--address", "iad-2.internal", "--signer"));
+  // The fleet's directory does not list enrolled hosts.
+  site.env["PATINA_IDENTITY"] = join(site.home, "patina-fleet/operator");
+  await site.patina("context", "prod", "https://iad-1.internal:8081");
+  await site.deliver(await site.patina("fleet", "add", "iad-8", ...IAD, "--address", "iad-8.internal", "--signer"));
   const joinToken = (await site.patina("fleet", "token", ...IAD)).trim();
   const briefToken = (await site.patina("fleet", "token", ...IAD, "--expires", "1h")).trim();
   for (const host of [steady, sleeper, revoked]) await site.startAgent(host, bootLine(host, joinToken));
   const token = (await site.patina("token", "create", "--global", "--right", "discover", "--name", "proxy")).trim();
   await site.patina(...PERSON);
-  await site.eventually(["status"], /iad +5 of 5/);
+  await site.eventually(["status"], /iad +7 of 7/);
   for (const host of [sleeper, revoked]) await host.stop();
   await site.patina("revoke", "host", must(memberNameOf(certificateOf(revoked)), "a member").node, ...IAD);
   const requests = new SteadyRequests({ url: `http://${proxy.ip}:8000/`, headers: { host: "hello" } }, undefined, 100);
@@ -119,7 +122,7 @@ test("five years pass without a login and without a failed request", OPTIONS, as
   expect([expiryOf(certificateOf(revoked)) < fleet.nowMs(), await isReady(revoked)]).toEqual([true, false]);
   await revoked.stop();
   await site.startAgent(latecomer, bootLine(latecomer, joinToken));
-  await site.eventually(["status"], /iad +5 of 5/);
+  await site.eventually(["status"], /iad +7 of 7/);
   await site.patina("checkpoint", "create", "--region", "fra");
   const restored = await site.patina("region", "restore", "--region", "fra", "--from", "latest", "--dry-run");
   expect(restored).toMatch(/machines 1\b/);

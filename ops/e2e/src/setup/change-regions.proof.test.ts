@@ -28,24 +28,24 @@ function linesOf(section: string): string[] {
   return lines.map((line) => line.replace(/ +#.*/, "").trim());
 }
 
-/** The kit's `join` leaves the start of a new region's agent to the caller. */
+/** Does the work of `--ssh`. The kit's `join` leaves the start of a new region's agent to the caller. */
 async function follow(lines: readonly string[], moved?: Host, onStopped?: () => Promise<void>): Promise<void> {
-  let saved = "";
   for (const line of lines) {
     const stopped = /^ssh root@(\S+)\.internal systemctl disable --now patina-/.exec(line)?.[1];
     if (stopped !== undefined) {
       await fleet.host(stopped).stop();
-      await onStopped?.();
-    } else if (line === "deliver < files") {
-      const host = must(moved, "the worker that moves");
-      await fleet.deliver(saved);
-      await startOverHttp(host, agentCommand("regional", join(host.etc, "ewr.toml")));
-    } else {
-      const [, command = "", pipe] = must(/^patina (.*?)( \| deliver| > files)?$/.exec(line) ?? undefined, line);
-      const files = pipe === undefined ? [] : ["--out", join(fleet.dir, "machines")];
-      saved = await outputOf(fleet.patina(...command.split(" "), ...files));
-      if (pipe === " | deliver") await fleet.deliver(saved);
+      continue;
     }
+    const [, command = "", ssh] = must(/^patina (.*?)( --ssh)?$/.exec(line) ?? undefined, line);
+    const files = ssh === undefined ? [] : ["--out", join(fleet.dir, "machines")];
+    const printed = await outputOf(fleet.patina(...command.split(" "), ...files));
+    if (command.includes("--worker")) {
+      const host = must(moved, "the worker that moves");
+      await host.stop();
+      await onStopped?.();
+      await fleet.deliver(printed);
+      await startOverHttp(host, agentCommand("regional", join(host.etc, "ewr.toml")));
+    } else if (ssh !== undefined) await fleet.deliver(printed);
   }
 }
 

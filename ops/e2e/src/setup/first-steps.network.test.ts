@@ -4,6 +4,6 @@ import { test } from "vitest";
 import { AsPrinted } from "../testing/as-printed.js";
 import { FIRST_HOSTS, followFirstSteps } from "../testing/first-steps.js";
 
-test("the first steps work as printed", needsRealNetwork("haproxy", "curl"), async () => {
+test("the first steps work as printed", { ...needsRealNetwork("haproxy", "curl"), timeout: 400_000 }, async () => {
   await followFirstSteps(await AsPrinted.start(FIRST_HOSTS));
 });

@@ -91,21 +91,14 @@ async function startApp(worker: string, app: string): Promise<void> {
 
 /** A command may have to wait until agents have loaded the files of the one before, as the pages say. */
 async function follow(page: string): Promise<void> {
-  let saved = "";
   for (const line of manualBlocks(`operate/${page}`, "sh").flatMap((block) => block.trim().split("\n"))) {
-    if (line === "deliver < files") {
-      await site.deliver(saved);
-      continue;
-    }
-    const [command = "", pipe] = line
-      .replace(/ +#.*/, "")
-      .trim()
-      .split(/ [|>] /);
+    const command = line.replace(/ +#.*/, "").replace(" --ssh", "").trim();
     const stopped = /^ssh root@(\S+)\.internal systemctl disable --now patina-/.exec(command)?.[1];
     const [program, ...args] = command.split(" ");
     expect(program, line).toBe(stopped === undefined ? "patina" : "ssh");
-    if (stopped !== undefined) await site.fleet.host(stopped).stop();
-    else if (pipe === "deliver") await site.deliver(await site.eventually(args));
-    else saved = await site.eventually(args);
+    const printed = stopped === undefined ? await site.eventually(args) : "";
+    const leaving = stopped ?? /--worker (\S+)/.exec(command)?.[1];
+    if (leaving !== undefined) await site.fleet.host(leaving).stop();
+    if (line.includes(" --ssh")) await site.deliver(printed);
   }
 }

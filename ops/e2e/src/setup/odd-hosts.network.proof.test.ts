@@ -41,7 +41,8 @@ test(
     mkdirSync(join(dir, "etc/ssl/certs"), { recursive: true });
     writeFileSync(join(dir, "etc/ssl/certs/company.pem"), company.authority);
     for (const { etc, cluster } of site.fleet.hosts())
-      writeFileSync(join(etc, `${cluster}.env`), `HTTPS_PROXY=${company.proxy}\n`);
+      for (const agent of [cluster, "global"])
+        writeFileSync(join(etc, `${agent}.env`), `HTTPS_PROXY=${company.proxy}\n`);
     const own = { HTTPS_PROXY: company.proxy, NODE_EXTRA_CA_CERTS: join(dir, "etc/ssl/certs/company.pem") };
     Object.assign(site.env, own);
 

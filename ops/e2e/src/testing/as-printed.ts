@@ -1,7 +1,7 @@
 /** Gives blank hosts of a fleet on the real network the manual's names and paths, so that its commands and examples run unchanged. */
 import { lookup } from "node:dns/promises";
 import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { formatAddress } from "@patina/endpoints";
 import {
   type CommandLine,
@@ -40,6 +40,8 @@ export class AsPrinted {
   readonly installed: string;
   /** The command line of `patina`. */
   readonly program: CommandLine;
+  /** The workers' hosts that also run a router. */
+  readonly #shared = new Set<Host>();
 
   private constructor(fleet: Fleet) {
     this.fleet = fleet;
@@ -107,7 +109,16 @@ export class AsPrinted {
     await startOverHttp(host, command, `http://${formatAddress(address, 8080)}`);
   }
 
-  /** The manual's function of this name. Without systemd, the first `join` on a host stays in the foreground as its agent. */
+  async #startRouter(host: Host, command: CommandLine): Promise<void> {
+    this.#shared.add(host);
+    const router = host.startService("router", command);
+    const { address } = await lookup(`${host.name}.internal`);
+    const isReady = async (): Promise<boolean> =>
+      (await fetch(`http://${formatAddress(address, 8081)}/readyz`).catch(() => undefined))?.ok === true;
+    await until(() => `the router on ${host.name} is ready: ${router.log()}`, isReady, WITHIN_MS);
+  }
+
+  /** Does the work of `--ssh`. Without systemd, an agent's first `join` stays in the foreground and runs it. */
   async deliver(printed: string): Promise<void> {
     for (const line of printed.trim().split("\n")) {
       const [name = "", file = ""] = line.split(".internal ");
@@ -123,7 +134,10 @@ export class AsPrinted {
         file,
         ...this.program,
       );
-      await (host.isWanted ? outputOf(host.run(command)) : this.startAgent(host, command));
+      const { cluster } = JSON.parse(readFileSync(resolve(this.home, file), "utf8")) as { cluster: string };
+      if (cluster === "global" && host.cluster !== cluster && !this.#shared.has(host))
+        await this.#startRouter(host, command);
+      else await (host.isWanted ? outputOf(host.run(command)) : this.startAgent(host, command));
       expectThat(host.failures.length === 0, `${name} has failed: ${host.failures.join()}`);
     }
   }

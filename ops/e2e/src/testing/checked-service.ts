@@ -15,7 +15,7 @@ export function startRegistrar(host: Host, ...flags: readonly string[]): Service
   const dir = join(host.dir, "services");
   mkdirSync(dir, { recursive: true });
   const [file] = manualBlocks("first-steps#A fleet on your hosts", "toml");
-  writeFileSync(join(dir, "hello.toml"), must(file, "a service file"));
+  writeFileSync(join(dir, "hello.toml"), must(file, "a service file").replace("port = 80", "port = 9000"));
   const places = ["--agent", `unix:${host.socket}`, "--state", host.dir, "--services", dir];
   return host.startService("registrar", [process.execPath, PATINA, "register", ...places, ...flags]);
 }

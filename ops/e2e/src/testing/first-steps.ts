@@ -1,54 +1,89 @@
-/** Follows the second half of the first steps on three bare hosts. They have neither SSH nor systemd, so the test does the work of both. */
-import { mkdirSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+/** Follows the first steps on hosts that have no SSH, apt or systemd, so the test does their work. first-steps.proof.test.ts has all three. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { must } from "@patina/base";
-import { type Host, manualBlocks, manualText, Runbook, runCommand, until } from "@patina/testkit";
+import { manualBlocks, Runbook, runCommand, type Service, until } from "@patina/testkit";
 import { expect } from "vitest";
 import { type AsPrinted, STORE } from "./as-printed.js";
 import { WITHIN_MS } from "./replicas.js";
 
-export const FIRST_HOSTS = { global: 1, iad: 1, fra: 1 };
+export const FIRST_HOSTS = { iad: 3, fra: 1 };
+export const ONE_REGION = "first-steps#A fleet on your hosts";
+export const ROUTERS = "first-steps#Adding routers";
+export const SECOND_REGION = "first-steps#Adding a second region";
 
-const SECTION = "first-steps#A fleet on your hosts";
-const GREETING = "hello from fra";
-const WEB_SERVER = `require("node:http").createServer((_, response) => response.end("${GREETING}")).listen(9000)`;
+export function firstFile(language: "toml" | "haproxy"): string {
+  return must(manualBlocks(ONE_REGION, language)[0], `a block of ${language}`);
+}
 
-function writeOn({ etc }: Host, file: string, block: string | undefined): void {
-  expect(manualText(SECTION)).toContain(`\`/etc/patina/${file}\``);
-  mkdirSync(dirname(join(etc, file)), { recursive: true });
-  writeFileSync(join(etc, file), must(block, `a block for ${file}`));
+class Section extends Runbook {
+  readonly #site: AsPrinted;
+
+  constructor(site: AsPrinted, name: string) {
+    super(`../guide/${name}`, site.attempt);
+    this.#site = site;
+  }
+
+  args(command: string): string[] {
+    const words =
+      this.take(`patina ${command}`)
+        .replace(/ --ssh.*/, "")
+        .match(/'[^']*'|\S+/g) ?? [];
+    return words.slice(1).map((word) => word.replaceAll("'", ""));
+  }
+
+  async deliverAll(): Promise<void> {
+    while (this.left[0]?.includes(" --ssh")) await this.#site.deliver(await this.#site.patina(...this.args("fleet")));
+  }
+
+  /** The service answers with its host's name. */
+  startHello(name: string): Service {
+    const [site, host] = [this.#site, this.#site.fleet.host(name)];
+    this.take(`ssh root@${name}.internal apt-get install -y nginx`);
+    this.take(`scp hello.toml root@${name}.internal:/etc/patina/services/`);
+    writeFileSync(join(host.etc, "services/hello.toml"), firstFile("toml"));
+    const unit = `. /etc/patina/${host.cluster}.register.env && exec "$@" register $REGISTER_FLAGS`;
+    host.startService("registrar", site.on(host, "sh", "-c", unit, "sh", ...site.program));
+    const server = `require("node:http").createServer((_, response) => response.end("${name}")).listen(80)`;
+    return host.startService("web", [process.execPath, "-e", server]);
+  }
+
+  async untilServedBy(name: string, proxy: Service): Promise<void> {
+    const [curl = "", ...args] = this.take("curl ").split(" ");
+    const isServed = async (): Promise<boolean> => (await runCommand(curl, args, { no_proxy: "*" })).stdout === name;
+    await until(() => `the proxy reaches ${name}: ${proxy.log()}`, isServed, WITHIN_MS);
+  }
 }
 
 export async function followFirstSteps(site: AsPrinted, store = STORE): Promise<void> {
-  const [iad, fra] = [site.fleet.host("iad-1"), site.fleet.host("fra-1")];
-  const page = new Runbook(`../guide/${SECTION}`, site.attempt);
-  const next = (command: string): string[] =>
-    page.take(`patina ${command}`).replace(" | deliver", "").replace('"$STORE"', store).split(" ").slice(1);
+  const page = new Section(site, ONE_REGION);
+  for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]) site.env[name] = process.env[name] ?? "unused";
+  page.take("sudo apt-get install");
+  await site.patina(...page.args("fleet init").map((word) => (word.startsWith("s3:") ? store : word)));
+  await page.deliverAll();
+  const near = page.startHello("iad-2");
 
-  await site.patina(...next("fleet init"));
-  page.take("deliver()");
-  while (page.left[0]?.endsWith("| deliver")) await site.deliver(await site.patina(...next("fleet add")));
-  const [, name = "", value = ""] = page.take("export ").split(/[ =]/);
-  site.env[name] = value.replace("$PWD", site.home);
-  await site.patina(...next("context prod"));
-  await site.eventually(next("status"), /(1 of 1[^]*){3}/);
+  const front = site.fleet.host("iad-1");
+  for (const start of ["ssh root@iad-1", "scp haproxy.cfg", "ssh root@iad-1"]) page.take(start);
+  writeFileSync(join(front.etc, "haproxy.cfg"), firstFile("haproxy"));
+  const proxy = front.startService("proxy", site.on(front, "haproxy", "-f", "/etc/patina/haproxy.cfg"));
+  await page.untilServedBy("iad-2", proxy);
+  await site.eventually(page.args("status"), /iad +3 of 3/);
+  await site.eventually(page.args("apps resolve"), /started +iad-2/);
+  await site.patina(...page.args("checkpoint create"));
+  expect(await site.patina(...page.args("region restore"))).toMatch(/machines 1\b/);
 
-  fra.startService("web", [process.execPath, "-e", WEB_SERVER]);
-  writeOn(fra, "services/hello.toml", manualBlocks(SECTION, "toml")[0]);
-  fra.startService("registrar", site.on(fra, ...site.program, ...next("register")));
-  await site.eventually(next("apps resolve"), /started +fra-1/);
-
-  writeOn(iad, "iad.local.toml", manualBlocks(SECTION, "toml")[1]);
-  writeOn(iad, "haproxy.cfg", manualBlocks(SECTION, "haproxy")[0]);
-  page.take("systemctl restart patina-regional@iad");
-  await iad.stop();
-  await site.startAgent(iad, site.on(iad, ...site.program, "agent", "--config", "/etc/patina/iad.toml"));
-  const proxy = iad.startService("proxy", site.on(iad, ...page.take("haproxy ").split(" ")));
-  const [curl = "", ...args] = page.take("curl ").split(" ");
-  const isServed = async (): Promise<boolean> => (await runCommand(curl, args, { no_proxy: "*" })).stdout === GREETING;
-  await until(() => `the proxy reaches the service: ${proxy.log()}`, isServed, WITHIN_MS);
-
-  await site.patina(...next("checkpoint create"));
-  expect(await site.patina(...next("region restore"))).toMatch(/machines 1\b/);
-  expect([page.left, iad.failures, fra.failures]).toEqual([[], [], []]);
+  const [routers, second] = [new Section(site, ROUTERS), new Section(site, SECOND_REGION)];
+  await routers.deliverAll();
+  await site.patina(...second.args("region add"));
+  await second.deliverAll();
+  second.startHello("fra-1");
+  await site.eventually(second.args("apps resolve"), /started +iad-2[^]*started +fra-1/);
+  second.take("ssh root@iad-2.internal systemctl stop nginx");
+  await near.kill();
+  await second.untilServedBy("fra-1", proxy);
+  await second.deliverAll();
+  await site.eventually(second.args("status"), /global +4 of 4/);
+  expect([page, routers, second].flatMap(({ left }) => left)).toEqual([]);
+  expect(site.fleet.hosts().flatMap(({ failures }) => failures)).toEqual([]);
 }

@@ -136,6 +136,9 @@ function configOf(plan: FleetPlan, machine: Machine, keyName: string | undefined
   const routers = machines.filter((each) => each.cluster === GLOBAL_CLUSTER);
   const authorities =
     renewed === undefined ? `${etc}/tls/${isGlobal ? "regions" : "routers"}` : enrolledPaths(renewed).routers;
+  const isStandalone = plan.standalone === true && routers.length === 0;
+  // Workers of 0.4.0 refuse this section.
+  const page = isGlobal || isStandalone ? { ui: { enabled: true } } : {};
   const key = keyName === undefined ? {} : { key_file: `${tls}/${keyName}` };
   return {
     node_dir: `${data}/${cluster}/node`,
@@ -159,14 +162,11 @@ function configOf(plan: FleetPlan, machine: Machine, keyName: string | undefined
     },
     ...(isGlobal
       ? { borders: { authorities, ...existingRegionsOf(plan) } }
-      : {
-          global:
-            plan.standalone === true && routers.length === 0 ? { standalone: true } : { apis: routers.map(apiOf) },
-        }),
+      : { global: isStandalone ? { standalone: true } : { apis: routers.map(apiOf) } }),
     ...(isGlobal || dns === undefined
       ? {}
       : { dns: { address: dns.includes(":") ? dns : formatAddress(everywhere, Number(dns)), domain: DNS_DOMAIN } }),
-    ...featureSections(isGlobal ? "global" : "regional", { ui: { enabled: true }, history: { enabled: true } }),
+    ...featureSections(isGlobal ? "global" : "regional", { ...page, history: { enabled: true } }),
     ...(signer === true ? { signer: { authority: `${tls}/signers.pem`, fleet: `${tls}/fleet.json` } } : {}),
     ...(renewed === undefined ? {} : { renewal: { dir: renewed } }),
     ...(checkpoints === undefined ? {} : { checkpoint: { store: checkpoints, ...key, retention } }),

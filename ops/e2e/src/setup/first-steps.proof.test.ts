@@ -1,0 +1,135 @@
+/** Follows the first steps as printed, on bare hosts with the built Debian package. Only the bucket's URL is replaced. The fleet then meets faults. */
+import { execFileSync } from "node:child_process";
+import { needs } from "@patina/base/testing";
+import { needsSystemdHosts, Runbook } from "@patina/testkit";
+import { expect, test } from "vitest";
+import { DebianSite, presentPackage, SETTLES_WITHIN_MS } from "../testing/debian-site.js";
+import { firstFile, ONE_REGION, ROUTERS, SECOND_REGION } from "../testing/first-steps.js";
+
+const NEEDS = [needs("minio", "dpkg-shlibdeps"), needsSystemdHosts()].find(({ skip }) => skip);
+/** With the command that builds the package, these make twelve. */
+const COMMANDS_MAX = 11;
+/** The secret has the characters that an environment file must escape. */
+const KEYS = { AWS_ACCESS_KEY_ID: "first-steps", AWS_SECRET_ACCESS_KEY: 'a$b"c\\d#e`f/g+h' };
+const PROXY = "http://iad-1.internal:8000/";
+const BOTH_MACHINES = /started +iad-2[^]*started +fra-1/;
+
+let site: DebianSite;
+
+function open(page: string): Runbook {
+  return new Runbook(page, async (...words) => site.attempt(`patina ${words.join(" ")}`));
+}
+
+/** A command that only reads is repeated until it prints the next of `outputs`. Every other command must succeed at once. */
+async function follow(section: string, ...outputs: RegExp[]): Promise<void> {
+  for (const line of open(`../guide/${section}`).left) {
+    if (/^(curl|patina status|patina apps)/.test(line))
+      console.log(`$ ${line}\n${await site.eventually(line, outputs.shift())}`);
+    else await site.run(line.replace("region=us-east-1", "$&&endpoint=http://laptop.internal:9000"));
+  }
+  expect(outputs).toEqual([]);
+}
+
+async function startBucket(): Promise<void> {
+  const minio = site.hosts.share(execFileSync("sh", ["-c", "command -v minio"], { encoding: "utf8" }).trim());
+  const env = {
+    MINIO_ROOT_USER: KEYS.AWS_ACCESS_KEY_ID,
+    MINIO_ROOT_PASSWORD: KEYS.AWS_SECRET_ACCESS_KEY,
+    MINIO_UPDATE: "off",
+    HOME: "/root",
+  };
+  const passed = Object.keys(env).map((name) => `--setenv ${name}`);
+  await site.laptop.run(`mkdir -p /srv/s3/my-bucket && systemd-run ${passed.join(" ")} ${minio} server /srv/s3`, {
+    env,
+  });
+  await site.eventually("curl -fsS http://laptop.internal:9000/minio/health/cluster");
+  Object.assign(site.env, KEYS);
+}
+
+async function expectNoFailedRequest(during: () => Promise<void>): Promise<void> {
+  await site.run("touch asking");
+  const asking = site.attempt(
+    `while [ -e asking ]; do curl -s -m 20 -o /dev/null -w '%{http_code}\\n' ${PROXY} || true; sleep 0.2; done`,
+  );
+  await during();
+  await site.run("rm asking");
+  const statuses = (await asking).stdout.trim().split("\n");
+  console.log(`${statuses.length} requests`);
+  expect(statuses.filter((status) => status !== "200")).toEqual([]);
+}
+
+async function untilWell(): Promise<void> {
+  await site.eventually("patina apps resolve hello --near iad", BOTH_MACHINES);
+  await site.eventually("patina status", /iad +3 of 3[^]*global +4 of 4/);
+}
+
+async function useSharedHost(): Promise<void> {
+  const host = site.host("iad-3");
+  await site.expectSeparated("iad-3", "iad");
+  expect(await host.run("stat -c '%U %a' /etc/patina/{iad,global}.env")).toBe("root 600\nroot 600\n");
+  await site.eventually("ssh root@iad-3.internal patina status", /iad +3 of 3/);
+  await host.run("patina workers drain --self && patina workers resume --self");
+  const write = `curl -s --unix-socket /var/lib/patina/global/api.sock --json '["SELECT 1"]' http://localhost/v1/transactions`;
+  expect(await host.run(write)).toContain("right-missing");
+  await host.run("systemctl reload patina-regional@iad patina-global");
+  await untilWell();
+  expect(await host.run("journalctl --quiet --identifier patina-global")).not.toBe("");
+}
+
+async function losePower(): Promise<void> {
+  await site.host("iad-2").powerOff();
+  await site.eventually(`curl -fsS ${PROXY}`);
+  const renewed = await site.attempt("patina fleet renew --region iad --ssh-user admin");
+  expect(renewed).toMatchObject({ status: 4, stdout: "iad-2.internal machines/iad/iad-2.machine\n" });
+  await site.host("iad-2").powerOn();
+  await untilWell();
+  await site.expectSeparated("iad-2", "iad");
+}
+
+async function loseRegion(): Promise<void> {
+  await site.run(`patina exec --region fra "INSERT INTO machines (id, app) VALUES ('kept', 'shop')"`);
+  await site.run("patina checkpoint create --region fra");
+  await site.host("fra-1").powerOff();
+  // These are refused until the other agents miss the host too.
+  await site.eventually("patina workers remove router-4 --global --revoke");
+  await site.eventually("patina workers remove fra-1 --region fra --revoke");
+  const page = open("lost-region#On new hosts, or from an earlier time");
+  await page.next("region restore", { REGION: "fra" });
+  await page.next("region restore", { REGION: "fra" });
+  await site.run("patina fleet add fra-2 --region fra --address fra-2.internal --ssh --install ./patina_*.deb");
+  await site.run("patina workers remove fra-1");
+  await page.next("verify");
+  expect(page.left).toEqual([]);
+  expect(await site.run('patina query --region fra "SELECT id FROM machines"')).toContain("kept");
+  const status = async (): Promise<string> => (await site.attempt("patina status -o json")).stdout;
+  await expect.poll(status, { timeout: SETTLES_WITHIN_MS }).toContain("routers-in-one-region");
+}
+
+test(
+  "three bare hosts serve a request, grow to two regions, and survive faults",
+  { ...NEEDS, timeout: 1_800_000 },
+  async () => {
+    const deb = await presentPackage();
+    site = await DebianSite.start("iad-1", "iad-2", "iad-3", "fra-1", "fra-2");
+    await startBucket();
+    await site.run(`cp ${site.hosts.share(deb)} .`);
+    await site.run("cat >hello.toml", firstFile("toml"));
+    await site.run("cat >haproxy.cfg", firstFile("haproxy"));
+
+    expect(open(`../guide/${ONE_REGION}`).left.slice(0, COMMANDS_MAX)).toContain(`curl -fsS ${PROXY}`);
+    await follow(ONE_REGION, /Welcome to nginx/, /iad +3 of 3/, /started +iad-2/);
+    expect(await site.host("iad-1").run("patina status && patina apps resolve hello")).toMatch(/iad +3 of 3[^]*iad-2/);
+    await expectNoFailedRequest(async () => follow(ROUTERS));
+    await follow(SECOND_REGION, BOTH_MACHINES, /Welcome to nginx/, /global +4 of 4/);
+    expect(await site.run("find . -name '*.machine'")).toBe("");
+
+    await site.host("iad-2").run("systemctl start nginx");
+    await useSharedHost();
+    await expectNoFailedRequest(async () => {
+      await site.host("iad-2").reboot();
+      await untilWell();
+    });
+    await losePower();
+    await expectNoFailedRequest(loseRegion);
+  },
+);

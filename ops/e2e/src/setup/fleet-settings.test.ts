@@ -1,0 +1,84 @@
+/** The settings of `patina fleet init`, and a standalone fleet's growth, as they reach the hosts' files. No agent starts. */
+import { appendFileSync, chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { readEnvironmentFile } from "@patina/provisioning";
+import { type CommandResult, outputOf, runPatina } from "@patina/testkit";
+import { afterEach, beforeEach, expect, test } from "vitest";
+
+const SLOW = { timeout: 120_000 };
+const SECRET = 'a$b"c\\d #e';
+
+let dir: string;
+beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "patina-settings-"))));
+afterEach(() => rmSync(dir, { recursive: true }));
+
+const read = (path: string): string => readFileSync(join(dir, path), "utf8");
+const patina = async (line: string, ...more: string[]): Promise<CommandResult> =>
+  runPatina([...line.split(" "), ...more], { PATINA_FLEET_DIR: join(dir, "fleet"), SECRET });
+
+async function add(cluster: string, name: string, address = "127.0.0.1"): Promise<{ config: string }> {
+  await outputOf(patina(`fleet add ${cluster} ${name} --address ${address} --out`, join(dir, name)));
+  return JSON.parse(read(name)) as { config: string };
+}
+
+async function expectRefused(line: string, text: string): Promise<void> {
+  expect(await patina(line)).toMatchObject({ status: 2, stderr: expect.stringContaining(text) });
+}
+
+test("a fleet is standalone until its first router, which shares the worker's host", SLOW, async () => {
+  await outputOf(patina("fleet init iad --standalone"));
+  expect((await add("iad", "worker")).config).toContain("standalone = true");
+  await expectRefused("region add fra", "Add routers first");
+  expect(existsSync(join(dir, "fleet/authorities/fra"))).toBe(false);
+
+  const { config } = await add("global", "router");
+  for (const line of ['iad = [ "https://127.0.0.1:8080" ]', 'seeds = [ "127.0.0.1:7947" ]', 'right = "read"'])
+    expect(config).toContain(line);
+  const worker = await add("iad", "worker");
+  expect(worker.config).toContain('[global]\napis = [ "https://127.0.0.1:8081" ]\n\n');
+  // Version 0.4.0 refuses any other key.
+  expect(Object.keys(worker)).toEqual(["patina", "cluster", "name", "config", "files", "removed"]);
+  await expectRefused("fleet add global second --address 127.0.0.1", "router has the address");
+  await expectRefused("fleet init --standalone", "has routers");
+  await add("global", "alone", "127.0.0.2");
+  await expectRefused("fleet add iad late --address 127.0.0.2", "if the worker is added first");
+
+  await outputOf(patina("region forget iad --out", dir));
+  expect(read("global/router.machine")).not.toContain("existing_regions");
+  await outputOf(patina("region add iad fra"));
+  expect(await outputOf(patina("fleet list"))).toMatch(/router +https:\S+:8081[^]*worker +https:\S+:8080/);
+});
+
+test("a host gets the fleet's settings, and keeps its own", SLOW, async () => {
+  const env = join(dir, "etc/iad.env");
+  const variables = (): unknown => readEnvironmentFile(readFileSync(env), env).variables;
+  const joinHost = async (...more: string[]): Promise<CommandResult> =>
+    patina("join --no-start", join(dir, "worker"), "--etc", join(dir, "etc"), "--data", join(dir, "data"), ...more);
+  await outputOf(patina("fleet init iad --dns 127.0.0.1:8600 --env SECRET --register --docker"));
+  await add("iad", "worker");
+  await outputOf(joinHost());
+  expect(variables()).toEqual({ SECRET });
+  expect(read("etc/iad.toml")).toContain('[dns]\naddress = "127.0.0.1:8600"');
+  expect(read("etc/iad.register.env")).toContain('\nREGISTER_FLAGS="--docker"');
+
+  appendFileSync(env, "SECRET=own\n");
+  chmodSync(env, 0o644);
+  expect((await joinHost("--register", "--consul")).stderr).toMatch(/is now private[^]*has its own SECRET/);
+  expect([env, join(dir, "fleet/environment.json")].map((path) => statSync(path).mode & 0o777)).toEqual([0o600, 0o600]);
+
+  await outputOf(patina("fleet init --no-dns --no-env"));
+  expect((await add("iad", "worker")).config).not.toContain("[dns]");
+  await outputOf(joinHost());
+  expect([read("etc/iad.env"), read("etc/iad.register.env")]).toEqual(["SECRET=own\n", 'REGISTER_FLAGS="--consul"\n']);
+});
+
+test("bad settings create no fleet", SLOW, async () => {
+  await expectRefused("fleet init iad fra --standalone", "exactly one region");
+  await expectRefused("fleet init iad --dns 70000", "must be a port");
+  await expectRefused("fleet init iad --dns 8081", "need that port");
+  await expectRefused("fleet init iad --env NOT_SET_ANYWHERE", "unset or empty");
+  await expectRefused("fleet init iad --env SECRET=value", "names of variables");
+  await expectRefused("fleet init iad --register --dokcer", "unknown option");
+  expect(existsSync(join(dir, "fleet"))).toBe(false);
+});

@@ -1,0 +1,119 @@
+/** Bare Debian hosts with systemd and SSH, and the computer of an operator who is an ordinary user with sudo. */
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { must } from "@patina/base";
+import {
+  buildRelease,
+  CHECKOUT,
+  type CommandResult,
+  outputOf,
+  runCommand,
+  type SystemdHost,
+  SystemdHosts,
+  until,
+} from "@patina/testkit";
+import { expect, onTestFinished } from "vitest";
+
+export const OPERATOR = "alice";
+export const VERSION_0_4_0 = "00e4f0f2";
+export const SETTLES_WITHIN_MS = 120_000;
+const SOFTWARE = { isBare: true, packages: ["openssh-server", "sudo"], installable: ["haproxy", "nginx"] };
+/** The release step `deb` of 0.4.0, without the tools that its other steps need. */
+const PACK_0_4_0 = `import { prepareNode } from "./ops/dev/release/nodes.mjs";
+import { layOutDebian, packDebian, packNpm } from "./ops/dev/release/packages.mjs";
+import { out } from "./ops/dev/release/run.mjs";
+const node = await prepareNode("24");
+packDebian(layOutDebian(packNpm(), node), 1, out);`;
+
+function packageIn(checkout: string): string | undefined {
+  const dir = join(checkout, "release");
+  const names = existsSync(dir) ? readdirSync(dir).filter((name) => name.endsWith(".deb")) : [];
+  return names.map((name) => join(dir, name)).toSorted((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs)[0];
+}
+
+/** Builds the checkout's Debian package, unless PATINA_DEB names one. */
+export async function presentPackage(): Promise<string> {
+  const given = process.env["PATINA_DEB"];
+  if (given !== undefined) return given;
+  await outputOf(runCommand(process.execPath, [join(CHECKOUT, "ops/dev/release/main.mjs"), "deb"]));
+  return must(packageIn(CHECKOUT), "the Debian package");
+}
+
+export async function releasedPackage(): Promise<string> {
+  const dir = buildRelease(VERSION_0_4_0);
+  if (packageIn(dir) === undefined)
+    await outputOf(runCommand("env", ["-C", dir, process.execPath, "--input-type=module", "-e", PACK_0_4_0]));
+  return must(packageIn(dir), "the Debian package of 0.4.0");
+}
+
+export class DebianSite {
+  readonly hosts: SystemdHosts;
+  readonly laptop: SystemdHost;
+  /** The operator's environment. */
+  readonly env: Record<string, string> = {};
+
+  private constructor(hosts: SystemdHosts) {
+    this.hosts = hosts;
+    this.laptop = hosts.host("laptop");
+  }
+
+  /** The operator can log in on each host as root, and as `admin` with sudo. */
+  static async start(...names: string[]): Promise<DebianSite> {
+    const site = new DebianSite(await SystemdHosts.start(["laptop", ...names], SOFTWARE));
+    onTestFinished(async () => site.hosts.stop(), SETTLES_WITHIN_MS);
+    const addUser = (name: string): string =>
+      `useradd --create-home ${name} && echo '${name} ALL=NOPASSWD: ALL' >/etc/sudoers.d/${name}`;
+    await site.laptop.run(addUser(OPERATOR));
+    const key = await site.run(`ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519 && cat .ssh/id_ed25519.pub`);
+    await site.run("echo StrictHostKeyChecking accept-new >.ssh/config");
+    for (const name of names)
+      await site
+        .host(name)
+        .run(`${addUser("admin")}\nmkdir -p {/root,/home/admin}/.ssh && tee {/root,/home/admin}/.ssh/authorized_keys`, {
+          input: key,
+        });
+    return site;
+  }
+
+  host(name: string): SystemdHost {
+    return this.hosts.host(name);
+  }
+
+  /** Runs a line in the operator's shell. */
+  async attempt(line: string, input = ""): Promise<CommandResult> {
+    return this.laptop.attempt(line, { user: OPERATOR, env: this.env, input });
+  }
+
+  async run(line: string, input = ""): Promise<string> {
+    const { status, stdout, stderr } = await this.attempt(line, input);
+    expect(status, `${line}\n${stdout}${stderr}`).toBe(0);
+    return stdout;
+  }
+
+  /** Repeats a line until it succeeds with such an output, and returns that. */
+  async eventually(line: string, output = /^/): Promise<string> {
+    let last: CommandResult = { status: 1, stdout: "", stderr: "" };
+    const succeeds = async (): Promise<boolean> =>
+      (last = await this.attempt(line)).status === 0 && output.test(last.stdout);
+    await until(() => `${line}: ${last.stdout}${last.stderr}`, succeeds, SETTLES_WITHIN_MS);
+    return last.stdout;
+  }
+
+  /** Each agent runs as its own user, who can read that agent's key and none of the other agent's private files. */
+  async expectSeparated(name: string, region: string): Promise<void> {
+    const host = this.host(name);
+    for (const [user, unit, own, other] of [
+      ["patina", `patina-regional@${region}`, region, "global"],
+      ["patina-router", "patina-global", "global", region],
+    ] as const) {
+      expect(await host.run(`stat -c %U /proc/$(systemctl show --value -p MainPID ${unit})`)).toBe(`${user}\n`);
+      const others = await host.run(
+        `find /etc/patina/${other}.* /etc/patina/tls/${other}/* /var/lib/patina/${other} ! -name '*.crt'`,
+      );
+      expect(others).toMatch(/member\.key[^]*api\.sock/);
+      const key = `/etc/patina/tls/${own}/member.key\n`;
+      const readable = `runuser -u ${user} -- sh -c 'while read -r path; do [ ! -r "$path" ] || echo "$path"; done'`;
+      expect(await host.run(readable, { input: key + others })).toBe(key);
+    }
+  }
+}

@@ -327,9 +327,10 @@ export class Agent {
     const isFirst = this.#streams.reachable().every((node) => node > this.#node);
     const isMissed = (node: NodeId): boolean => this.#peers.isMissed(node);
     const stateOf = (node: NodeId): MemberState | undefined => this.#peers.member(node)?.state;
+    const returned = this.#marks.returns.nodes;
     return [
       ...(isFirst ? this.#reachability.ask(up) : []),
-      ...this.#replicate(this.#replica.keepMembers({ heardOf, isGone, isMissed, stateOf }, now)),
+      ...this.#replicate(this.#replica.keepMembers({ heardOf, isGone, isMissed, stateOf, returned }, now)),
     ];
   }
 

@@ -102,6 +102,31 @@ test("a copy that starts behind a cut is as old as its newest change", () => {
   expect(freshnessAt(1).staleSinceMs).toBeLessThanOrEqual(wroteMs);
 });
 
+/** Adds a fourth member, whose departure the first one has on record although it runs. */
+function addDepartedMember(): void {
+  net.add(4);
+  const { store } = must(net.hosts.get(address(1)), "a host");
+  const departure = (node: string) => (node === idOf(4) ? ({ how: "dead", hlc: 1n } as const) : undefined);
+  store.members = { ...store.members, voters: () => [1, 2, 3].map(idOf), departure };
+  net.run(10_000);
+}
+
+test("half of a cluster is stale behind a partition, although a member of the other half has not taken its departure back", () => {
+  addDepartedMember();
+  const half = [address(1), address(2)];
+  net.isCut = net.losesDatagram = (from, to) => half.includes(from) !== half.includes(to);
+  net.closeCut();
+  net.run(40_000);
+  expect(freshnessAt(1).staleSinceMs).toBeDefined();
+});
+
+test("a member that returns and dies before it has taken its departure back stops counting", () => {
+  addDepartedMember();
+  net.remove(4);
+  net.run(40_000);
+  expect(freshnessAt(1)).toEqual(FRESH);
+});
+
 test("a process that stood still is stale until the others have answered", () => {
   const { agent } = must(net.hosts.get(address(1)), "a host");
   const now = { monotonicMs: net.nowMs + 60_000, wallMs: 0 };

@@ -20,6 +20,7 @@ import type { Delivery } from "../streams/delivery.js";
 import type { PeerStreams } from "../streams/peer-streams.js";
 import { LagReports } from "./lag-reports.js";
 import { Lapses } from "./lapses.js";
+import { type DepartedMember, Returns } from "./returns.js";
 import { FRESH, type Freshness, isNews, type LateMember, verdictOf } from "./verdict.js";
 import { Watermark } from "./watermark.js";
 
@@ -41,6 +42,7 @@ const SAMPLE_MARGIN = 2;
 
 export class Marks {
   readonly lapses = new Lapses();
+  readonly returns = new Returns();
   readonly #parts: MarksParts;
   readonly #watermarks = new Map<NodeId, Watermark>();
   /** Members without a stream to this one that others call late. */
@@ -85,6 +87,7 @@ export class Marks {
     const dueMs = this.#roundMs + this.#everyMs;
     // A process that stood still has read nothing meanwhile, so its questions count from when they were due.
     const hasStoodStill = nowMs - dueMs >= LATE_AFTER * this.#everyMs;
+    this.returns.update(this.#departed(), nowMs);
     this.#count();
     const { store, peers } = this.#parts;
     this.#lagReports.keep((node) => this.#askable.has(node) && !this.freshness.late.has(node));
@@ -212,9 +215,21 @@ export class Marks {
     return this.#parts.store.held.get(origin)?.head ?? 0;
   }
 
+  #departed(): DepartedMember[] {
+    const { store, peers } = this.#parts;
+    const { late, staleSinceMs } = this.freshness;
+    return [...this.#watermarks].flatMap(([node, { currentAtMs }]) => {
+      const departure = store.members.departure(node);
+      if (departure === undefined || store.members.isNodeEvicted(node)) return [];
+      const isDownAlone = !peers.up().has(node) && late.has(node) && staleSinceMs === undefined;
+      const isGone = isDownAlone || peers.member(node)?.state === "left";
+      return { node, hlc: departure.hlc, ranAtMs: currentAtMs, isGone };
+    });
+  }
+
   #count(): void {
     const { node: self, store, peers, delivery } = this.#parts;
-    const all = new Set([...store.members.voters(), ...peers.up().keys()]);
+    const all = new Set([...store.members.voters(), ...this.returns.nodes, ...peers.up().keys()]);
     this.#counted = [...all].filter((node) => node !== self && peers.member(node)?.state !== "left");
     this.#askable = new Set(this.#counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node)));
     for (const node of this.#watermarks.keys()) {

@@ -17,12 +17,13 @@ function region(count: number, self = 1) {
   for (let n = 1; n <= count; n++) enlist(n);
   let eviction = new Eviction(store, config);
   const missed = new Set<number>();
+  const returned: string[] = [];
   const isMissed = (node: string): boolean => [...missed].map(idOf).includes(node);
   /** A round in which `up` are heard, `silent` still look alive, and all others are in this state. */
   const round = (ms: number, up: number[], state: MemberState = "dead", silent: number[] = []): void => {
     const heardOf = new Map([...up.map((n) => [idOf(n), ms] as const), ...silent.map((n) => [idOf(n), -1] as const)]);
     for (const row of eviction.due(
-      { heardOf, isGone: () => true, isMissed, stateOf: () => state },
+      { heardOf, isGone: () => true, isMissed, stateOf: () => state, returned },
       { monotonicMs: ms, wallMs: ms },
     ))
       write(row, ms);
@@ -34,6 +35,7 @@ function region(count: number, self = 1) {
     write,
     enlist,
     missed,
+    returned,
     round,
     restart: (downMs = new Map<string, number>()) => (eviction = new Eviction(store, config, downMs)),
     voters: () => numbers([...store.members.voters()]),
@@ -129,6 +131,14 @@ test("a clean departure needs no majority, and its day counts for a later proces
   expect(evicted()).toEqual([]); // They may have returned meanwhile.
   round(LONG_MS + config.evictSettleMs, []);
   expect(evicted()).toEqual([2, 3, 4, 5]);
+});
+
+test("half of a cluster records no departure while a member of the other half has returned from its own", () => {
+  const { round, voters, write, store, returned } = region(4);
+  write(store.members.departing(idOf(4), "dead"));
+  returned.push(idOf(4));
+  for (const ms of [0, 1]) round(ms, [2]);
+  expect(voters()).toEqual([1, 2, 3]);
 });
 
 test("a departure that its node takes back is not written again until the node was seen", () => {

@@ -19,6 +19,8 @@ export interface MembersSeen {
    */
   readonly isMissed: (node: NodeId) => boolean;
   readonly stateOf: (node: NodeId) => MemberState | undefined;
+  /** Members that have run since their departure was recorded. They count in majorities again. */
+  readonly returned?: readonly NodeId[];
 }
 
 /** Rounds of anti-entropy in which a member can record a departure before the next one does. */
@@ -59,9 +61,10 @@ export class Eviction {
   due(seen: MembersSeen, now: Now): RowWrite[] {
     const { members, origin } = this.#store;
     const self = originNode(origin);
-    const { heardOf, isGone, isMissed, stateOf } = seen;
+    const { heardOf, isGone, isMissed, stateOf, returned = [] } = seen;
     const { evictAfterMs, evictSettleMs, gossip } = this.#config;
-    const [voters, others] = [members.voters(), members.roster().filter((node) => node !== self)];
+    const voters = [...new Set([...members.voters(), ...returned])];
+    const others = members.roster().filter((node) => node !== self);
     // In a large cluster most members are heard of only by rumour, which outlasts a cut for a while.
     const isSmall = voters.length <= gossip.directMembersMax;
     const isAbsent = (node: NodeId): boolean => !heardOf.has(node) || (isSmall && isMissed(node));

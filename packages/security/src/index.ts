@@ -68,6 +68,8 @@ export {
   type Certified,
   certifiedBy,
   isIdentity,
+  type Addressee,
+  portOfUrl,
   signIdentity,
   verifyIdentity,
 } from "./requests/identity.js";

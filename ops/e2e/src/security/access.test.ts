@@ -120,11 +120,14 @@ test("members need no token: a member's credential opens its routes, and only at
   const [certificate, key] = ["member.crt", "member.key"].map((file) => readFileSync(join(dir, file), "utf8"));
   const pair = { certificate: certificate ?? "", key: key ?? "" };
   const url = `${api("iad-1")}/v1/tables/machines/buckets/1`;
-  const statusFor = async (host: string): Promise<number> => {
-    const authorization = await signIdentity(pair, host, systemNow().wallMs);
+  const statusFor = async (host: string, port?: number): Promise<number> => {
+    const authorization = await signIdentity(pair, host, systemNow().wallMs, port);
     return (await callOf({ method: "GET", url, authorization })).status;
   };
   expect([await statusFor(fleet.host("iad-1").address), await statusFor("other.example")]).toEqual([200, 401]);
+  // A router on the same host listens at another port.
+  const { hostname, port } = new URL(fleet.host("iad-1").api);
+  expect([await statusFor(hostname, Number(port)), await statusFor(hostname, Number(port) + 1)]).toEqual([200, 401]);
 });
 
 test("placements, watches and queries cross the regions, though no agent accepts anonymous callers", async () => {

@@ -3,7 +3,15 @@
  * Results of the slower checks are kept for the next requests.
  */
 import { createHash, timingSafeEqual, type X509Certificate } from "node:crypto";
-import { type Certified, certifiedBy, isIdentity, leafOf, verifyIdentity, verifyRequest } from "@patina/security";
+import {
+  type Addressee,
+  type Certified,
+  certifiedBy,
+  isIdentity,
+  leafOf,
+  verifyIdentity,
+  verifyRequest,
+} from "@patina/security";
 import { type Caller, isLevel, parseScope } from "../rights.js";
 import type { Span } from "./endings.js";
 import { checkToken, type StoredToken, type TokenRules } from "./token-check.js";
@@ -36,6 +44,8 @@ export type Used =
 
 export interface IdentifierOptions extends TokenRules {
   readonly tokenOf: (id: string) => StoredToken | undefined;
+  /** True for another port of this agent's host, where an agent of the other tier may listen. */
+  readonly isNeighbour?: (addressee: Addressee) => boolean;
   /** Hears of each request, and of each look at an open stream, so it has to be cheap. */
   readonly onUsed?: (used: Used) => void;
 }
@@ -114,10 +124,13 @@ export class Identifier {
   }
 
   async #bySignature(authorization: string, { method, url, isCalled }: Presented): Promise<Identified> {
-    const { authoritiesOf, wallMs } = this.#options;
+    const { authoritiesOf, cluster, isNeighbour, wallMs } = this.#options;
     if (!authorization.startsWith(SIGNED)) return { refused: "its kind of credential is unknown" };
     if (isIdentity(authorization)) {
-      const owner = await verifyIdentity(authorization, isCalled, authoritiesOf, wallMs());
+      // A worker receives the routers' headers. Passing one to the router on its own host must not make it a member of the global tier.
+      const isOurs = (addressee: Addressee, signer: Certified): boolean =>
+        isCalled(addressee.host) && !(signer.cluster === cluster && isNeighbour?.(addressee) === true);
+      const owner = await verifyIdentity(authorization, isOurs, authoritiesOf, wallMs());
       return "refused" in owner ? owner : this.#keep(authorization, owner, owner.untilMs);
     }
     // Borders sign each request. The tier checks those with a body.

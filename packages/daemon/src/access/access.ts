@@ -11,7 +11,7 @@ import {
   useIdentity,
 } from "@patina/api";
 import { AppError, messageOf, type NodeId, type RowWrite } from "@patina/base";
-import { authoritiesIn, type Credentials, hostId, sharedNameOf } from "@patina/security";
+import { type Addressee, authoritiesIn, type Credentials, hostId, portOfUrl, sharedNameOf } from "@patina/security";
 import { TOKENS } from "@patina/store";
 import { everySeconds, everySecondsAlone, isLoopback, parseAddress, type Stop, systemNow } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
@@ -86,6 +86,7 @@ export class Access implements AccessPort {
       mode: access,
       shutOut: () => this.revoked,
       names: namesOf(config),
+      isNeighbour: (addressee) => isNeighbour(config.api, addressee),
       tokenOf: (id) => this.tokens.find(id),
       onUsed: (used) => endings.note(used),
       now: systemNow,
@@ -199,6 +200,13 @@ export class Access implements AccessPort {
     if (this.#own?.ca !== ca) this.#own = { ca, certificates: authoritiesIn({ ca }) };
     return this.#own.certificates;
   }
+}
+
+/** Under any name but the advertised one, another port may be that of a load balancer in front of this agent. */
+function isNeighbour({ advertise, address }: DaemonConfig["api"], { host, port }: Addressee): boolean {
+  if (advertise === undefined || port === undefined) return false;
+  const advertised = new URL(advertise);
+  return host === advertised.hostname && port !== portOfUrl(advertised) && !address.endsWith(`:${port}`);
 }
 
 function namesOf({ api, gossip, cluster }: DaemonConfig): ReadonlySet<string> {

@@ -1,6 +1,6 @@
 /** This member towards the agents that it calls: it signs with its certificate, and knows the authorities of their certificates. */
 import type { Identity } from "@patina/api";
-import { type Credentials, signIdentity } from "@patina/security";
+import { type Credentials, portOfUrl, signIdentity } from "@patina/security";
 import { systemNow } from "@patina/system";
 
 /** A third of how long receivers accept a header, so that clocks may differ. */
@@ -26,15 +26,15 @@ export class MemberIdentity implements Identity {
   }
 
   async authorize(url: string): Promise<string> {
-    const { hostname } = new URL(url);
+    const called = new URL(url);
     const { monotonicMs, wallMs } = systemNow();
     const credentials = this.#credentials();
     const { certificate } = credentials;
-    const before = this.#signed.get(hostname);
+    const before = this.#signed.get(called.origin);
     if (before?.certificate === certificate && monotonicMs - before.atMs < SIGN_EVERY_MS) return before.header;
     if (this.#signed.size >= HOSTS_MAX) this.#signed.clear();
-    const header = signIdentity(credentials, hostname, wallMs);
-    this.#signed.set(hostname, { header, certificate, atMs: monotonicMs });
+    const header = signIdentity(credentials, called.hostname, wallMs, portOfUrl(called));
+    this.#signed.set(called.origin, { header, certificate, atMs: monotonicMs });
     return header;
   }
 

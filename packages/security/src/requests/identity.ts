@@ -74,14 +74,15 @@ export function certifiedBy(
   };
 }
 
-/** Returns the `authorization` header for requests to a host within the next half minute. */
+/** Returns the `authorization` header for requests to a host within the next half minute. Members also name the `port`. */
 export async function signIdentity(
   { certificate, key }: Pick<Credentials, "certificate" | "key">,
   host: string,
   nowMs: number,
+  port?: number,
 ): Promise<string> {
   const leaf = new X509Certificate(certificate);
-  const claims = { host: host.toLowerCase(), at: Math.floor(nowMs) };
+  const claims = { host: host.toLowerCase(), port, at: Math.floor(nowMs) };
   const token = await new CompactSign(new TextEncoder().encode(JSON.stringify(claims)))
     .setProtectedHeader({ alg: ALGORITHM, typ: TYPE, x5c: [leaf.raw.toString("base64")] })
     .sign(createPrivateKey(key));
@@ -97,10 +98,22 @@ export function isIdentity(authorization: string): boolean {
   }
 }
 
-/** `isOurs` says whether the named host is this agent. */
+/** Whom a signed header was made for. Clients and agents of 0.4.0 name no port. */
+export interface Addressee {
+  readonly host: string;
+  readonly port: number | undefined;
+}
+
+/** The port that a request to this URL goes to. */
+export function portOfUrl({ port, protocol }: URL): number {
+  if (port !== "") return Number(port);
+  return protocol === "https:" || protocol === "wss:" ? 443 : 80;
+}
+
+/** `isOurs` says whether this agent is the addressee. */
 export async function verifyIdentity(
   authorization: string,
-  isOurs: (host: string) => boolean,
+  isOurs: (addressee: Addressee, signer: Certified) => boolean,
   authoritiesOf: AuthoritiesOf,
   nowMs: number,
 ): Promise<(Certified & { readonly untilMs: number }) | { readonly refused: string }> {
@@ -111,8 +124,9 @@ export async function verifyIdentity(
     const owner = certifiedBy(leaf, authoritiesOf, nowMs);
     if ("refused" in owner) return owner;
     const { payload } = await compactVerify(token, leaf.publicKey, { algorithms: [ALGORITHM] });
-    const { host, at } = JSON.parse(new TextDecoder().decode(payload)) as { host?: unknown; at?: unknown };
-    if (typeof host !== "string" || !isOurs(host)) return { refused: "its credential is for another host" };
+    const { host, port, at } = JSON.parse(new TextDecoder().decode(payload)) as Record<string, unknown>;
+    if (typeof host !== "string" || !isOurs({ host, port: typeof port === "number" ? port : undefined }, owner))
+      return { refused: "its credential is for another host" };
     if (typeof at !== "number" || !(Math.abs(nowMs - at) <= VALID_MS)) {
       return { refused: `its credential was not made within ${VALID_MS / 1000} s of now: is a clock wrong?` };
     }

@@ -328,9 +328,10 @@ export class Agent {
     const isMissed = (node: NodeId): boolean => this.#peers.isMissed(node);
     const stateOf = (node: NodeId): MemberState | undefined => this.#peers.member(node)?.state;
     const returned = this.#marks.returns.nodes;
+    const isStale = this.freshness.staleSinceMs !== undefined;
     return [
       ...(isFirst ? this.#reachability.ask(up) : []),
-      ...this.#replicate(this.#replica.keepMembers({ heardOf, isGone, isMissed, stateOf, returned }, now)),
+      ...this.#replicate(this.#replica.keepMembers({ heardOf, isGone, isMissed, stateOf, returned, isStale }, now)),
     ];
   }
 

@@ -141,6 +141,21 @@ test("half of a cluster records no departure while a member of the other half ha
   expect(voters()).toEqual([1, 2, 3]);
 });
 
+test("a majority that was heard before a partition does not let a stale member record a death", () => {
+  const eviction = new Eviction(region(4).store, config);
+  const dueAt = (ms: number, state: MemberState, isStale: boolean): RowWrite[] => {
+    // Node 4 has no stream from the start, and the partition hides nodes 3 and 4 after one second.
+    const heardOf = new Map([
+      [idOf(2), ms],
+      [idOf(3), Math.min(ms, 1000)],
+    ]);
+    const seen = { heardOf, isGone: () => state === "dead", isMissed: () => false, stateOf: () => state, isStale };
+    return eviction.due(seen, { monotonicMs: ms, wallMs: ms });
+  };
+  expect([dueAt(0, "alive", false), dueAt(7000, "dead", true)]).toEqual([[], []]);
+  expect(dueAt(7001, "dead", false)).toHaveLength(1);
+});
+
 test("a departure that its node takes back is not written again until the node was seen", () => {
   const { round, voters, write, store } = region(3);
   for (const ms of [0, 1]) round(ms, [2]);

@@ -21,6 +21,8 @@ export interface MembersSeen {
   readonly stateOf: (node: NodeId) => MemberState | undefined;
   /** Members that have run since their departure was recorded. They count in majorities again. */
   readonly returned?: readonly NodeId[];
+  /** This member's copy may lack changes, for example because half of the cluster is late. */
+  readonly isStale?: boolean;
 }
 
 /** Rounds of anti-entropy in which a member can record a departure before the next one does. */
@@ -61,7 +63,7 @@ export class Eviction {
   due(seen: MembersSeen, now: Now): RowWrite[] {
     const { members, origin } = this.#store;
     const self = originNode(origin);
-    const { heardOf, isGone, isMissed, stateOf, returned = [] } = seen;
+    const { heardOf, isGone, isMissed, stateOf, returned = [], isStale = false } = seen;
     const { evictAfterMs, evictSettleMs, gossip } = this.#config;
     const voters = [...new Set([...members.voters(), ...returned])];
     const others = members.roster().filter((node) => node !== self);
@@ -89,6 +91,8 @@ export class Eviction {
       if (state === "left" && departure?.how === "dead") return members.departing(node, "left");
       if (departure !== undefined || this.#recorded.has(node)) return [];
       if (state === "left") return members.departing(node, "left");
+      // If a stream broke some time before a partition, the other half has been heard since. That majority no longer exists.
+      if (isSmall && isStale) return [];
       const isDue = (isSmall && (state === "dead" || isMissed(node))) || (isSettled && (goneMs ?? -1) >= settleMs);
       return areMost && isDue ? members.departing(node, "dead") : [];
     });

@@ -40,7 +40,7 @@ export class Border {
   readonly #view: RegionView;
   readonly #config: BorderConfig;
   readonly #generation: number;
-  readonly #hasGlobals: boolean;
+  #hasGlobals: boolean;
   readonly #outbox: Outbox;
   readonly #failover: PublisherFailover;
   readonly #rounds: AuditRounds;
@@ -155,7 +155,7 @@ export class Border {
         this.#failover.onStanding(input.standing);
         return this.#reviewRole(now);
       case "globals":
-        return this.#outbox.useGlobals(input.count);
+        return this.#useGlobals(input.count, now);
       case "doubts":
         return this.#onDoubts(input.apps, now);
       case "confirm-withdrawals":
@@ -236,6 +236,15 @@ export class Border {
     this.#isCatchingUp = isItsTurn && !this.#isPublishing && this.touchedCount > 0;
     if (this.#isCatchingUp) this.#arm("look", this.#config.lookAgainMs, now);
     else if (isItsTurn !== this.#isPublishing) this.#takeRole(isItsTurn, now);
+  }
+
+  /** When a standalone region gets its first routers, its publisher takes the role anew, which starts the heartbeats and an audit. */
+  #useGlobals(count: number, now: Now): void {
+    this.#outbox.useGlobals(count);
+    if (this.#hasGlobals || count === 0) return;
+    this.#hasGlobals = true;
+    if (this.#isPublishing) this.#takeRole(false, now);
+    this.#arm("role", this.#config.gatherMs, now);
   }
 
   #takeRole(publishing: boolean, now: Now): void {

@@ -28,8 +28,7 @@ export interface Answering {
 export async function answeringFor(fleet: Fleet): Promise<Answering> {
   const entrance = entranceOf(fleet);
   if (fleet.global.length > 0) {
-    if (entrance === undefined || entrance.cluster === GLOBAL_CLUSTER)
-      return { kind: "routers", agents: fleet.global, what: "the global tier" };
+    if (entrance === undefined || entrance.cluster === GLOBAL_CLUSTER) return routersIn(fleet);
     return { kind: "workers", agents: [entrance], what: "the fleet", doubt: outOfReach(entrance, "the global tier") };
   }
   const workers = entrance === undefined ? Object.values(fleet.regions).flat() : [entrance];
@@ -45,7 +44,8 @@ export async function answeringFor(fleet: Fleet): Promise<Answering> {
 
 /** For questions that a worker would answer from its own region alone. Throws `region-unreachable` if that may not be the whole fleet. */
 export async function knowingAll(fleet: Fleet): Promise<Answering> {
-  const answering = await answeringFor(fleet);
+  // A caller that needs a tunnel to a worker may still reach the routers directly.
+  const answering = fleet.global.length > 0 ? routersIn(fleet) : await answeringFor(fleet);
   if (answering.doubt !== undefined) throw answering.doubt;
   if (answering.kind !== "workers") return answering;
   // This names the cause, if the workers are down or refuse the caller. A token that may only discover apps cannot read the statement,
@@ -64,6 +64,10 @@ export async function knowingAll(fleet: Fleet): Promise<Answering> {
 export async function findFleetAgent(fleet: Fleet): Promise<PatinaClient> {
   const { agents, what } = await knowingAll(fleet);
   return findAgent(agents, what);
+}
+
+function routersIn({ global }: Fleet): Answering {
+  return { kind: "routers", agents: global, what: "the global tier" };
 }
 
 interface Statement {

@@ -3,7 +3,7 @@
  */
 import { appNameProblem, EXIT, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { answeringFor, findAgent } from "@patina/operator";
+import { answeringFor, findAgent, findRouter } from "@patina/operator";
 import type { Command, CommandOptions } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
@@ -26,9 +26,12 @@ export function addExplain(parent: Command, options?: CommandOptions): void {
 
 async function explain(app: string, options: CommonOptions & { near?: string; tag?: string }): Promise<void> {
   const { near, tag } = options;
-  const { agents, what, kind, doubt } = await answeringFor(await fleetToRead(options));
-  const agent = await findAgent(agents, what);
-  const isRouter = kind === "routers";
+  const fleet = await fleetToRead(options);
+  const { agents, what, kind, doubt } = await answeringFor(fleet);
+  // A router explains more, and a caller that needs a tunnel to a worker may still reach one.
+  const router = kind === "workers" ? await findRouter(fleet).catch(() => undefined) : undefined;
+  const agent = router ?? (await findAgent(agents, what));
+  const isRouter = kind === "routers" || router !== undefined;
   const asked = { path: { app }, timeoutMs: TIMEOUT_MS };
   const [tiers, shares] = await Promise.all([
     isRouter ? agent.call(API.explain, asked) : explainAtWorker(agent, app),
@@ -37,7 +40,8 @@ async function explain(app: string, options: CommonOptions & { near?: string; ta
   ]);
   const explained = { ...tiers, shares };
   print(options.output, explained, () => text(explained, isRouter));
-  if (doubt !== undefined) note(`Only the machines of this worker's region are explained, because ${doubt.message}.`);
+  if (!isRouter && doubt !== undefined)
+    note(`Only the machines of this worker's region are explained, because ${doubt.message}.`);
   if (explained.verdict.result === "absent") process.exitCode = EXIT.absent;
   if (explained.verdict.result === "unknown") process.exitCode = EXIT.unreachable;
 }

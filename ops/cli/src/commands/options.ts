@@ -1,7 +1,7 @@
 /** Options that several commands share. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type Fleet, hasLocalFleet, noteEntrance, useCaller } from "@patina/operator";
+import { type Fleet, GLOBAL_CLUSTER, hasLocalFleet, noteEntrance, useCaller } from "@patina/operator";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { contextUrl } from "../contexts/contexts.js";
 import { discoverFleet } from "../contexts/discover.js";
@@ -29,15 +29,25 @@ export function withCommon(command: Command): Command {
 
 /** The fleet that a command works on: the named one, or else that of the fleet's directory. Throws `fleet-unknown` without either. */
 export async function fleetOf(options: CommonOptions): Promise<Fleet> {
-  const found = (await namedFleet(options)) ?? (await fleetOfDirectory(options));
+  const found = await operatorsFleet(options);
   if (found === undefined) throw (await import("../contexts/host-fleet.js")).notThroughSockets();
   return found;
 }
 
 /** Like `fleetOf`, for a command that changes nothing. Its last choice is to read through the sockets of this host's agents. */
 export async function fleetToRead(options: CommonOptions): Promise<Fleet> {
-  const found = (await namedFleet(options)) ?? (await fleetOfDirectory(options));
+  const found = await operatorsFleet(options);
   return found ?? (await import("../contexts/host-fleet.js")).fleetOfHost();
+}
+
+async function operatorsFleet(
+  options: CommonOptions & { readonly global?: boolean; readonly region?: string },
+): Promise<Fleet | undefined> {
+  const found = (await namedFleet(options)) ?? (await fleetOfDirectory(options));
+  // Some commands would only print an empty table, and others work on the store while all routers are lost.
+  if (found?.global.length === 0 && (options.global === true || options.region === GLOBAL_CLUSTER))
+    note("--global refers to the routers, and none is known. `patina fleet add --global` adds one.");
+  return found;
 }
 
 async function fleetOfDirectory(options: CommonOptions & { readonly dir?: string }): Promise<Fleet | undefined> {

@@ -71,6 +71,12 @@ test("the apps commands, the timeline and verify work through the workers", SLOW
   expect(await fleet.patina("verify")).toMatchObject({ status: 0, stderr: "" });
 });
 
+test("the fleet's directory is used if nothing else names a fleet", SLOW, async () => {
+  await outputOf(fleet.provision("list"));
+  const env = { ...fleet.env, PATINA_ADDR: undefined, PATINA_IDENTITY: undefined };
+  expect(await outputOf(runPatina(["status"], env))).toMatch(/^cluster.*\niad +3 of 3 +2 .*\n$/);
+});
+
 test("a worker answers the page's routes as the contract says", async () => {
   const worker = await Documented.at(fleet.host("iad-1"));
   expect(await worker.call(API.getOverview)).toMatchObject({ apps: 2, regions: [{ standalone: true }] });

@@ -49,7 +49,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   const agents = await tellAgents(restore, plan, launched);
   const started = agents.some(({ state }) => state === "begun anew");
 
-  if (started) say("waiting for the routers");
+  if (started && fleet.global.length > 0) say("waiting for the routers");
   const routersBehind = started ? await waitForRouters(fleet, plan) : [];
   await markFinished(objects, plan);
   return { ...plan, ...resumed, agents, started, routersBehind };

@@ -24,6 +24,7 @@ const patina = async (args: readonly string[], env: Readonly<Record<string, stri
   runCommand("env", ["-C", config, process.execPath, PATINA, ...args], {
     ...fleet.env,
     PATINA_ADDR: undefined,
+    PATINA_FLEET_DIR: undefined,
     XDG_CONFIG_HOME: config,
     ...env,
   });

@@ -155,7 +155,6 @@ test("an address from before the routers finds them, even while its own worker i
   const router = await fleet.install("global", {
     settings: { global: undefined, "borders.existing_regions": existing },
   });
-  router.configure({ "api.local": { address: `unix:${router.socket}`, right: "read" } });
   await router.start();
   await until(
     "the router has both apps",

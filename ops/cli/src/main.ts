@@ -31,8 +31,8 @@ if (process.getActiveResourcesInfo().includes("TCPSocketWrap"))
 function report(thrown: unknown): number {
   if (thrown instanceof CommanderError) return thrown.exitCode === 0 ? EXIT.ok : EXIT.usage;
   const error = asAppError(thrown);
-  note(`${pc.red(error.code)}: ${error.message}`);
-  if (error.hint !== undefined) note(pc.dim(`  ${error.hint}`));
-  if (error.code === "internal" && error.cause instanceof Error) note(pc.dim(error.cause.stack ?? ""));
+  note(`${pc.red(error.code)}: ${error.message}`, "error");
+  if (error.hint !== undefined) note(pc.dim(`  ${error.hint}`), "error");
+  if (error.code === "internal" && error.cause instanceof Error) note(pc.dim(error.cause.stack ?? ""), "error");
   return ERRORS[error.code].exit;
 }

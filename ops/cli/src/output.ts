@@ -3,6 +3,7 @@
  * shown as escapes, since rows, names and files may hold commands for the terminal.
  */
 import { printable, printableJson, printableLines } from "@patina/base";
+import { type Priority, withPriority } from "@patina/system";
 import { eastAsianWidth } from "get-east-asian-width";
 import { pc, withColours, withoutColours } from "./colours.js";
 
@@ -40,9 +41,10 @@ export function renderTable(head: readonly string[], rows: readonly (readonly un
   return lines.map((cells) => `${cells.map(padded).join("  ")}\n`).join("");
 }
 
-/** Prints a line of progress or a warning. */
-export function note(text: string): void {
-  process.stderr.write(`${withColours(printableLines(text))}\n`);
+/** Prints a line of progress or a warning. The priority shows only in systemd's journal. */
+export function note(text: string, priority?: Priority): void {
+  const lines = `${withColours(printableLines(text))}\n`;
+  process.stderr.write(priority === undefined ? lines : withPriority(priority, lines));
 }
 
 /** `1 row`, `2 rows`. */

@@ -58,6 +58,14 @@ describe("a worker's units", { ...needsSystemdHosts(), timeout: LONG_MS }, () =>
     await expect.poll(async () => host.run(`${ASK}/v1/workers/iad-1`), SOON).toContain('"out":null');
   });
 
+  test("a router on the same host reloads as its own user", async () => {
+    await host.run(`patina fleet add router-1 --global --address ${host.address} && patina join router-1.machine`);
+    const input = '[dns]\naddress = "127.0.0.3:53"\ndomain = "patina.internal"\n';
+    await host.run("cat >/etc/patina/global.local.toml && systemctl reload patina-global", { input });
+    expect(await host.run("ss --udp --listening --numeric")).toContain("127.0.0.3:53 ");
+    await expect.poll(logged("-t patina-global"), SOON).toContain("global.toml is good");
+  });
+
   test("the journal has each line under its program's name and its priority", async () => {
     await host.run("echo broken >/etc/patina/tls/iad/keyring.json");
     await expect.poll(logged("-t patina-regional -p warning"), SOON).toMatch(/^\{"level":40.*security files/m);

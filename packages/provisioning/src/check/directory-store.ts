@@ -3,7 +3,7 @@ import { opendirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { FileObjectStore, isShared } from "@patina/checkpoint";
-import { type AgentUser, asUser, type UnitUser } from "../hosts/agent-user.js";
+import { type AgentUser, asUser, ROUTER_USER, type UnitUser } from "../hosts/agent-user.js";
 import { isHiddenByUnits } from "../hosts/unit-paths.js";
 import { type Finding, note, problem } from "../finding.js";
 
@@ -32,7 +32,7 @@ export async function checkDirectoryStore(
   examine: () => Promise<readonly Finding[]>,
 ): Promise<readonly Finding[]> {
   if (user === undefined && process.geteuid?.() === 0) return examine();
-  if (user !== undefined && isGivenToAgent(directory)) return examine();
+  if (user !== undefined && user.name !== ROUTER_USER && isGivenToAgent(directory)) return examine();
   const obstacle = user && (await whyNotTried(directory, user));
   if (obstacle !== undefined) return [...(await examine()), note(WHAT, obstacle)];
   const asAgent = async <T>(work: () => Promise<T>): Promise<T> => (user === undefined ? work() : asUser(user, work));

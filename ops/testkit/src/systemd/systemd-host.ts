@@ -27,6 +27,8 @@ export interface Site {
   readonly names: string;
   /** The hosts have neither Node nor Patina. Otherwise this checkout is installed as `patina`. */
   readonly isBare: boolean;
+  /** The hosts get the further system calls that Docker needs. */
+  readonly runsContainers: boolean;
 }
 
 export interface RunOptions {
@@ -157,7 +159,7 @@ function layOut(root: string, name: string, ip: string, { names, isBare }: Site)
   for (const [path, target] of Object.entries(links)) symlinkSync(target, join(root, path));
 }
 
-function nspawn(name: string, root: string, { base, volume, isBare }: Site): string[] {
+function nspawn(name: string, root: string, { base, volume, isBare, runsContainers }: Site): string[] {
   const libraries = join(base, `usr/lib/${machine()}-linux-gnu/systemd`);
   return [
     ...["env", `LD_LIBRARY_PATH=${libraries}`, "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1"],
@@ -165,6 +167,7 @@ function nspawn(name: string, root: string, { base, volume, isBare }: Site): str
     ...["--register=no", "--keep-unit", `--network-bridge=${BRIDGE}`, "--resolv-conf=off", "--timezone=off"],
     // A passive console would fill up, and block systemd.
     ...["--link-journal=no", "--console=read-only"],
+    ...(runsContainers ? ["--system-call-filter=@keyring bpf"] : []),
     `--bind=${volume}:/mnt/shared`,
     ...(isBare ? [] : [`--bind-ro=${CHECKOUT}:/opt/patina`, `--bind-ro=${process.execPath}:/usr/bin/node`]),
   ];

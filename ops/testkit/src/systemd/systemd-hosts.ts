@@ -36,7 +36,11 @@ export class SystemdHosts {
   /** Returns when all hosts have booted. A name has at most 12 characters, because its network interface is named after it. */
   static async start(
     names: readonly string[],
-    { isBare = false, ...software }: Software & Partial<Pick<Site, "isBare">> = {},
+    {
+      isBare = false,
+      runsContainers = false,
+      ...software
+    }: Software & Partial<Pick<Site, "isBare" | "runsContainers">> = {},
   ): Promise<SystemdHosts> {
     const base = await debianRoot(software);
     const [program, ...args] = sandboxed("sh", "-c", HOLD_BRIDGE);
@@ -48,6 +52,7 @@ export class SystemdHosts {
     const site: Site = {
       base,
       isBare,
+      runsContainers,
       dir,
       volume: join(dir, "shared.volume"),
       cgroup: join(ownCgroup(), basename(dir)),

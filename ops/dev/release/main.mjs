@@ -7,23 +7,28 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { layOutDebian, packDebian } from "./debian.mjs";
 import { fetchNode, NODES, prepareNode } from "./nodes.mjs";
-import { CHECKSUMS, packNpm, writeChecksums } from "./packages.mjs";
+import { CHECKSUMS, packArchive, packClient, packNpm, writeChecksums } from "./packages.mjs";
 import { out, root, run, say } from "./run.mjs";
+import { tryArchive } from "./try-archive.mjs";
 import { tryArm64 } from "./try-arm64.mjs";
+import { tryClient } from "./try-client.mjs";
 import { tryImage } from "./try-image.mjs";
 import { tryLikeMacos } from "./try-macos.mjs";
 import { emptyProject, tryGlobal, tryInstalled, withoutPrivileges } from "./try-npm.mjs";
 import { BOOTABLE, trySystemd } from "./try-systemd.mjs";
 
-/** The release with long-term support that the Debian package and the image bring. */
+/** The release with long-term support that the Debian package, the archives and the image bring. */
 const DEBIAN_NODE = "24";
 
 /** @typedef {[name: string, run: (dir: string) => unknown]} Step */
 const STEPS = new Map([
   ...NODES.map((release) => /** @type {Step} */ ([release, () => tour(release)])),
   ["tests", quickTests],
-  ["arm64", (dir) => tryArm64(fetchNode(DEBIAN_NODE, "linux-arm64"), dir)],
-  ["npm", tryArchive],
+  ["downloads", packDownloads],
+  ["archive", (dir) => tryArchive(archiveFor(process.arch, dir))],
+  ["arm64", (dir) => tryArm64(archiveFor("arm64", dir), dir)],
+  ["client", (dir) => tryClient(packClient(join(dir, "client")), archiveFor(process.arch, dir), join(dir, "user"))],
+  ["npm", tryNpmPackage],
   ["npm-global", (dir) => tryGlobal(packNpm(), dir)],
   ["git", (dir) => tryInstalled(`git+file://${root}`, emptyProject(dir))],
   ["git-global", (dir) => tryGlobal(`git+file://${root}`, dir)],
@@ -53,7 +58,17 @@ async function quickTests() {
   say(`ok   the quick tests on Node ${run(join(bin, "node"), ["--version"])}: ${printed.split("\n").at(-1)}`);
 }
 
-async function tryArchive(dir) {
+function archiveFor(arch, dir) {
+  return packArchive(packNpm(), fetchNode(DEBIAN_NODE, `linux-${arch}`), arch, dir);
+}
+
+/** Builds what installers download without trying it, which needs no root. */
+function packDownloads(dir) {
+  for (const arch of ["x64", "arm64"]) say(`ok   ${archiveFor(arch, dir)}`);
+  say(`ok   ${packClient(join(dir, "client"))}`);
+}
+
+async function tryNpmPackage(dir) {
   cpSync(packNpm(), join(dir, "patina.tgz"));
   await tryInstalled("../patina.tgz", emptyProject(join(dir, "project")), withoutPrivileges(dir));
 }
@@ -99,7 +114,7 @@ if (!names.every((name) => STEPS.has(name))) {
   process.stderr.write(`usage: npm run release -- [${[...STEPS.keys()].join("] [")}]\n`);
   process.exit(2);
 }
-// Most steps pack anew, and a package whose trial has failed must not look released.
+// Each run packs anew, and a package whose trial has failed must not look released.
 rmSync(join(out, CHECKSUMS), { force: true });
 for (const name of names) {
   const dir = mkdtempSync(join(tmpdir(), "patina-release-"));

@@ -10,15 +10,15 @@ const KIND = `${process.platform}-${process.arch}`;
 
 /** Returns the directory of this release, after compiling SQLite for it if that is necessary. */
 export async function prepareNode(release) {
-  const node = fetchNode(release, KIND, `node-${release}`);
+  const node = fetchNode(release, KIND);
   const binary = join(node, "bin/node");
   if (needsCompiledSqlite(binary)) await compileSqlite(binary, node);
   return node;
 }
 
 /** Returns the directory. `kind` is a platform with its processor, such as `linux-arm64`. */
-export function fetchNode(release, kind, name = `node-${release}-${kind}`) {
-  const node = join(out, name);
+export function fetchNode(release, kind) {
+  const node = join(out, kind === KIND ? `node-${release}` : `node-${release}-${kind}`);
   if (!existsSync(node)) {
     const archive = run("npm", ["pack", "--silent", `node-${kind}@${release}`], { cwd: out })
       .split("\n")

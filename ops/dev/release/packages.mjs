@@ -7,11 +7,14 @@ import { out, root, run, version } from "./run.mjs";
 
 export const CHECKSUMS = "SHA256SUMS";
 
-/** Returns the archive. The list of its libraries lies beside it, for scanners. */
+/** All steps of one run use the same npm package. */
+let npmPackage;
+
+/** Returns the npm package. The list of its libraries lies beside it, for scanners. */
 export function packNpm() {
-  const archive = join(out, run("npm", ["pack", "--silent", "--pack-destination", out]));
+  npmPackage ??= join(out, run("npm", ["pack", "--silent", "--pack-destination", out]));
   cpSync(join(root, "ops/bundle/sbom.cdx.json"), join(out, `patina-${version}.cdx.json`));
-  return archive;
+  return npmPackage;
 }
 
 /** Returns the archive for the processor `arch`. `node` is the directory of a release of Node for it, and `dir` is for temporary files. */

@@ -214,7 +214,7 @@ test("the guide's examples run as printed", async () => {
     const show = (rows) => rows.some((row) => row.id === id), send = async (machine) => console.log(machine.host);`;
   const example = manualBlocks("use/client", "ts")
     .join("")
-    .replaceAll('"patina"', JSON.stringify(pathToFileURL(join(CHECKOUT, "packages/client/bundle/index.js"))))
+    .replaceAll('"@patina/client"', JSON.stringify(pathToFileURL(join(CHECKOUT, "packages/client/bundle/index.js"))))
     .replaceAll(/https:\/\/worker-(\d)\.iad\.internal:8080/g, (_, n: string) => fleet.host(`iad-${n}`).api);
   await connectTo("iad-1").table("machines").put({ id: "m-1", app: "hello", state: "started", address: "10.0.0.1:80" });
   const file = join(fleet.dir, "example.mjs");

@@ -23,8 +23,7 @@ function open(page: string): Runbook {
 /** A command that only reads is repeated until it prints the next of `outputs`. Every other command must succeed at once. */
 async function follow(section: string, ...outputs: RegExp[]): Promise<void> {
   for (const line of open(`../guide/${section}`).left) {
-    if (/^(curl|patina status|patina apps)/.test(line))
-      console.log(`$ ${line}\n${await site.eventually(line, outputs.shift())}`);
+    if (/^(curl|patina status|patina apps)/.test(line)) await site.eventually(line, outputs.shift());
     else await site.run(line.replace("region=us-east-1", "$&&endpoint=http://laptop.internal:9000"));
   }
   expect(outputs).toEqual([]);
@@ -70,7 +69,7 @@ async function useSharedHost(): Promise<void> {
   await site.eventually("ssh root@iad-3.internal patina status", /iad +3 of 3/);
   await host.run("patina workers drain --self && patina workers resume --self");
   const write = `curl -s --unix-socket /var/lib/patina/global/api.sock --json '["SELECT 1"]' http://localhost/v1/transactions`;
-  expect(await host.run(write)).toContain("right-missing");
+  expect(await host.run(write)).toContain("this needs the right write");
   await host.run("systemctl reload patina-regional@iad patina-global");
   await untilWell();
   expect(await host.run("journalctl --quiet --identifier patina-global")).not.toBe("");

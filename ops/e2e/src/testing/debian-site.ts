@@ -6,13 +6,14 @@ import {
   buildRelease,
   CHECKOUT,
   type CommandResult,
+  expectThat,
   outputOf,
   runCommand,
   type SystemdHost,
   SystemdHosts,
   until,
 } from "@patina/testkit";
-import { expect, onTestFinished } from "vitest";
+import { onTestFinished } from "vitest";
 
 export const OPERATOR = "alice";
 export const VERSION_0_4_0 = "00e4f0f2";
@@ -86,7 +87,7 @@ export class DebianSite {
 
   async run(line: string, input = ""): Promise<string> {
     const { status, stdout, stderr } = await this.attempt(line, input);
-    expect(status, `${line}\n${stdout}${stderr}`).toBe(0);
+    expectThat(status === 0, `${line}: exit ${status}\n${stdout}${stderr}`);
     return stdout;
   }
 
@@ -106,14 +107,16 @@ export class DebianSite {
       ["patina", `patina-regional@${region}`, region, "global"],
       ["patina-router", "patina-global", "global", region],
     ] as const) {
-      expect(await host.run(`stat -c %U /proc/$(systemctl show --value -p MainPID ${unit})`)).toBe(`${user}\n`);
+      const owner = await host.run(`stat -c %U /proc/$(systemctl show --value -p MainPID ${unit})`);
+      expectThat(owner.trim() === user, `${unit} runs as ${owner}`);
       const others = await host.run(
         `find /etc/patina/${other}.* /etc/patina/tls/${other}/* /var/lib/patina/${other} ! -name '*.crt'`,
       );
-      expect(others).toMatch(/member\.key[^]*api\.sock/);
+      expectThat(/member\.key[^]*api\.sock/.test(others), `${other} lacks its key or its socket: ${others}`);
       const key = `/etc/patina/tls/${own}/member.key\n`;
       const readable = `runuser -u ${user} -- sh -c 'while read -r path; do [ ! -r "$path" ] || echo "$path"; done'`;
-      expect(await host.run(readable, { input: key + others })).toBe(key);
+      const found = await host.run(readable, { input: key + others });
+      expectThat(found === key, `${user} must read only its own key, but can read: ${found}`);
     }
   }
 }

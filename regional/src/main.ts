@@ -22,14 +22,7 @@ await runProgram({
   start: async (configPath, onFatal) => {
     const config = loadConfig(configPath, process.env, regionalConfigSchema);
     const routers = new Routers(config.global.apis, config.global.standalone);
-    const globalApis = (): string[] => routers.inOrder(config.cluster.name);
-    const isStandalone = (): boolean => routers.isStandalone;
-    const tier = {
-      role: "regional",
-      schemaSql: builtInSchema(config.machine_owners),
-      globalApis,
-      isStandalone,
-    } as const;
+    const tier = tierOf(config, routers);
     const { NOTIFY_SOCKET: notifySocket } = process.env;
     const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });
     const finder = new RegionFinder(daemon, routers);
@@ -71,12 +64,7 @@ await runProgram({
         routers: () => routers.inOrder(daemon.nodeId),
         followCatalog,
         knownHurt,
-        standalone: {
-          isStandalone,
-          isWholeFleet: () => routers.isWholeFleet,
-          appClasses: async () => appClasses(daemon, detail),
-          location: config.location,
-        },
+        standalone: { ...standaloneRegion(daemon, detail, routers), location: config.location },
         isSwitchedOff: () => false,
       };
       workers.start();
@@ -100,6 +88,23 @@ await runProgram({
     };
   },
 });
+
+function tierOf(config: ReturnType<typeof regionalConfigSchema.parse>, routers: Routers) {
+  return {
+    role: "regional",
+    schemaSql: builtInSchema(config.machine_owners),
+    globalApis: () => routers.inOrder(config.cluster.name),
+    isStandalone: () => routers.isStandalone,
+  } as const;
+}
+
+function standaloneRegion(daemon: Daemon, detail: Detail, routers: Routers) {
+  return {
+    isStandalone: () => routers.isStandalone,
+    isWholeFleet: () => routers.isWholeFleet,
+    appClasses: async () => appClasses(daemon, detail),
+  };
+}
 
 function builtInSchema(hasOwners: boolean): string {
   const own = readSchema(SCHEMA_FILES);

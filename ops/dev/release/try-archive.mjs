@@ -27,11 +27,13 @@ export async function tryArchive(archive) {
     assert.equal((await host.attempt("command -v node patina")).stdout, "");
     await host.run(`cp ${hosts.share(archive)} .\n${install}`);
     await host.run(String.raw`mkdir /srv/services && printf 'name = "web"\nport = 8080\n' >/srv/services/web.toml
-      patina fleet init iad
+      mkdir /var/lib/patina-checkpoints
+      patina fleet init iad --standalone --checkpoints file:///var/lib/patina-checkpoints
       patina fleet add iad iad-1 --address ${host.address}
       patina join iad-1.machine --register '--services /srv/services'
       patina exec ${FLEET} "INSERT INTO machines (id, app) VALUES ('kept', 'hello')"
       patina checkpoint create ${FLEET}
+      systemctl reload patina-regional@iad
       ${LOAD_S3}`);
     await untilServing();
     await host.run(upgrade);

@@ -111,7 +111,7 @@ export class AsPrinted {
 
   async #startRouter(host: Host, command: CommandLine): Promise<void> {
     this.#shared.add(host);
-    const router = host.startService("router", command);
+    const router = host.startService("router", command, host.env);
     const { address } = await lookup(`${host.name}.internal`);
     const isReady = async (): Promise<boolean> =>
       (await fetch(`http://${formatAddress(address, 8081)}/readyz`).catch(() => undefined))?.ok === true;

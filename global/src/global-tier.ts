@@ -61,15 +61,7 @@ export class GlobalTier {
       quarantined: () => rib.quarantine.size,
     });
     const reloads = (this.#reloads = new Reloads(rib));
-    const { authorities, existing_regions: existing } = config.borders;
-    const isRevoked = (id: string): boolean => daemon.access.revocations.has(id);
-    const borders = await Borders.open({
-      authorities,
-      existing: Object.keys(existing),
-      isInsecure: config.gossip.insecure,
-      isRevoked,
-      log,
-    });
+    const borders = await openBorders(daemon, config);
     this.#closing.add(() => borders.close());
     watchLeftOut(daemon, { rib, borders, files });
     const { keep, address_column: addressColumn, only, spill: spills } = config.endpoints;
@@ -120,11 +112,18 @@ export class GlobalTier {
     });
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => reloads.close());
-    introduceToExistingRegions(daemon, existing, {
-      mayPublish: (region) => borders.mayPublish(region),
-      hasPublished: (region) => rib.regions.has(region),
-    });
+    introduceToExistingRegions(daemon, config.borders.existing_regions, borders, rib);
   }
+}
+
+async function openBorders(daemon: Daemon, { borders, gossip }: GlobalConfig): Promise<Borders> {
+  return Borders.open({
+    authorities: borders.authorities,
+    existing: Object.keys(borders.existing_regions),
+    isInsecure: gossip.insecure,
+    isRevoked: (id) => daemon.access.revocations.has(id),
+    log: daemon.log,
+  });
 }
 
 /** Reports items that this router leaves out, so that they hold up no others. */

@@ -6,7 +6,7 @@ import { PatinaClient } from "@patina/api";
 import { messageOf, Rng } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { defaultRouterConfig, gradeOf, type RegionState } from "@patina/placement";
+import { defaultRouterConfig, gradeOf, type RegionState, type Rib } from "@patina/placement";
 import { everySeconds, newSeed, systemNow } from "@patina/system";
 
 const EVERY_MS = 5000;
@@ -49,16 +49,17 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
 export function introduceToExistingRegions(
   daemon: Daemon,
   workersByRegion: Readonly<Record<string, readonly string[]>>,
-  { mayPublish, hasPublished }: Record<"mayPublish" | "hasPublished", (region: string) => boolean>,
+  borders: { mayPublish(region: string): boolean },
+  index: Pick<Rib, "regions">,
 ): void {
   const regions = Object.entries(workersByRegion);
   if (regions.length === 0) return;
-  for (const [region] of regions.filter(([name]) => !mayPublish(name)))
+  for (const [region] of regions.filter(([name]) => !borders.mayPublish(name)))
     daemon.log.warn({ region }, "borders.existing_regions names a region whose CA is not in borders.authorities");
   const rng = new Rng(newSeed());
   const round = (): void => {
     for (const [region, apis] of regions) {
-      if (hasPublished(region) || !mayPublish(region)) continue;
+      if (index.regions.has(region) || !borders.mayPublish(region)) continue;
       for (const api of rng.shuffle(apis).slice(0, WORKERS_CALLED_MAX)) introduceTo(daemon, api, "warn");
     }
   };

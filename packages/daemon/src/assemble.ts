@@ -156,18 +156,20 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     access,
     events: openEvents({ config, dataDir, driver, log }, atStart.restored),
     listeners,
-    fleet: {
-      role: tier.role,
-      globalApis: tier.globalApis ?? (() => []),
-      isStandalone: tier.isStandalone,
-      store: agentStore,
-    },
+    fleet: fleetPortOf(tier, agentStore),
     derivedTables: tier.derivedTables ?? [],
     notifies: options.notifySocket !== undefined,
     time,
     findings,
     closing,
   };
+}
+
+function fleetPortOf(
+  { role, globalApis = () => [], isStandalone }: Tier,
+  store: DaemonParts["agentStore"],
+): DaemonParts["fleet"] {
+  return { role, globalApis, isStandalone, store };
 }
 
 function openEvents(

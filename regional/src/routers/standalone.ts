@@ -13,7 +13,10 @@ const PEERS_ASKED_MAX = 4;
 const CHECK_EVERY_MS = 5000;
 
 export interface StandaloneCheckOptions {
-  readonly agent: Pick<Daemon, "freshness" | "hasSynced" | "members" | "onEvent" | "onStop">;
+  readonly agent: Pick<
+    Daemon,
+    "freshness" | "hasCaughtUpWith" | "hasSynced" | "members" | "nodeId" | "onEvent" | "onStop" | "store"
+  >;
   /** False once the worker knows a router, which ends the checks. */
   readonly isStandalone: () => boolean;
   /** Learns the routers that a peer knows. Returns false if the peer does not answer. */
@@ -26,29 +29,51 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
   const rng = new Rng(newSeed());
   let nextCheckMs = -Infinity;
   let isAsking = false;
+  let hasPeerConfirmed = false;
   const isCurrent = (): boolean => agent.hasSynced && agent.freshness.staleSinceMs === undefined;
 
   const check = async (): Promise<void> => {
     if (!isStandalone()) return;
     if (!isCurrent()) {
       nextCheckMs = -Infinity;
+      hasPeerConfirmed = false;
       return onResult(false);
     }
     if (isAsking || systemNow().monotonicMs < nextCheckMs) return;
     const peers = agent.members().filter(({ state }) => state === "alive" || state === "suspect");
-    if (peers.length === 0) return onResult(true);
+    if (!hasPeerConfirmed) {
+      // Peers that had stopped before this worker did may be running again behind a partition.
+      onResult(peers.length === 0 && agent.store.members.roster().every((node) => node === agent.nodeId));
+    }
+    if (peers.length === 0) return;
     isAsking = true;
     const asked = rng.shuffle(peers).slice(0, PEERS_ASKED_MAX);
     const answers = await Promise.all(asked.map(async ({ meta }) => learnFrom(meta.api)));
     isAsking = false;
     if (!answers.includes(true) || !isCurrent()) return;
+    hasPeerConfirmed ||= isMeasured(
+      agent,
+      peers.map(({ nodeId }) => nodeId),
+    );
+    if (!hasPeerConfirmed) return;
     nextCheckMs = systemNow().monotonicMs + CHECK_EVERY_MS;
     onResult(true);
   };
 
   agent.onEvent(({ kind }) => {
-    if (kind === "synced" || kind === "freshness") queueMicrotask(() => void check());
+    if (kind === "synced" || kind === "freshness" || kind === "member") queueMicrotask(() => void check());
   });
   agent.onStop(everySeconds(1, () => void check()));
   void check();
+}
+
+/**
+ * A copy counts as current until a member is found to be late, and a region's first host has no seeds to wait for. So after a start, "current"
+ * means something only once each member has either proved that its writes are here, or been found late.
+ */
+function isMeasured(agent: StandaloneCheckOptions["agent"], running: readonly string[]): boolean {
+  const stopped = new Set(agent.members().flatMap(({ nodeId, state }) => (state === "left" ? nodeId : [])));
+  return [...agent.store.members.voters(), ...running]
+    .filter((node) => node !== agent.nodeId && !stopped.has(node))
+    .every((node) => agent.hasCaughtUpWith(node) || agent.freshness.late.has(node));
 }

@@ -60,6 +60,19 @@ describe("a standalone region", { timeout: 120_000 }, () => {
     await resultsUntil(host, "typo", "absent");
   });
 
+  test("does not deny a new app at its first host, which has no seeds to wait for when it starts", async () => {
+    const host = fleet.host("iad-1");
+    await host.stop();
+    await fleet.machines.spread("newer", 1, [fleet.host("iad-2")]);
+    await fleet.cutOff([host]);
+    const asking = resultsUntil(host, "newer", "found");
+    host.launch();
+    await resultsUntil(host, "newer", "unknown");
+    await fleet.heal();
+    expect(await asking).not.toContain("absent");
+    await resultsUntil(host, "typo", "absent");
+  });
+
   test("gains a router and a second region without a restart, and without denying an app", async () => {
     const running = [fleet.host("iad-1"), fleet.host("iad-2")];
     await fleet.machines.spread("shop", 1, [fleet.host("iad-1")]);

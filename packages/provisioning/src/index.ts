@@ -7,7 +7,7 @@
  *   check/    whether an agent could start on this host
  */
 export { type Finding } from "./finding.js";
-export { AGENT_PORTS, apiOf, CLUSTER_NAME, FleetDir, type Machine } from "./hosts/fleet-dir.js";
+export { AGENT_PORTS, apiOf, CLUSTER_NAME, FleetDir, type FleetPlan, type Machine } from "./hosts/fleet-dir.js";
 export { groupIdOf } from "./hosts/agent-user.js";
 export { enrol } from "./hosts/enrol.js";
 export { onlyInShell, readEnvironmentFile } from "./hosts/environment-file.js";
@@ -34,3 +34,4 @@ export { showFile, type ShownCertificate } from "./tls/show-file.js";
 export { AUTHORITY_DAYS, MEMBER_DAYS } from "./tls/validity.js";
 export { checkAgent } from "./check/check-agent.js";
 export { featureSections } from "./feature-sections.js";
+export { conflictOnHost, isAgentRunning } from "./hosts/running-agents.js";

@@ -158,7 +158,6 @@ async function runOn(
       hint: `Check that \`ssh ${user}@${address}\` works.`,
     });
   return new AppError("config-invalid", `${address}: ${what} failed with status ${ssh.exitCode ?? ssh.signalCode}`, {
-    hint:
-      ssh.exitCode === COMMAND_MISSING ? "Install Patina on that host." : "The host's output above shows the cause.",
+    hint: ssh.exitCode === COMMAND_MISSING ? "Install Patina on that host." : "See the host's output above.",
   });
 }

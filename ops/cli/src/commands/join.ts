@@ -4,14 +4,14 @@ import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, messageOf } from "@patina/base";
+import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { localConfigOf } from "@patina/daemon";
-import { DataDir } from "@patina/data-dir";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import {
   checkAgent,
   closeEnvironmentFiles,
+  conflictOnHost,
   createUser,
   enrol,
   type Finding,
@@ -20,6 +20,7 @@ import {
   installMachine,
   installRegisterFlags,
   installVariables,
+  isAgentRunning,
   type MachineFile,
   onlyInShell,
   readEnvironmentFile,
@@ -90,6 +91,7 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   const words = register === undefined ? undefined : registerWords(register);
   const install = sources.some((source) => URL_START.test(source)) ? installByToken : installFromFile;
   const joined = await install(sources, flags);
+  if (joined === undefined) return;
   const { cluster, config, isKept } = joined;
   const wordsOfFleet = joined.register === undefined ? undefined : registerWords(joined.register);
   if (isKept) {
@@ -133,7 +135,7 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   }
   const wanted = words ?? wordsOfFleet;
   if (wanted !== undefined) note(`There is no systemd here, so run this yourself: patina register ${wanted.join(" ")}`);
-  if (isRunning(resolve(data, cluster, "node"))) {
+  if (isAgentRunning(resolve(data, cluster, "node"))) {
     note(
       isNew
         ? "The agent runs with its old configuration: restart it."
@@ -154,7 +156,8 @@ async function standingOf(socket: string): Promise<string> {
   return `runs${why}. /readyz says when it is ready.`;
 }
 
-async function installFromFile([file = "", ...more]: readonly string[], flags: JoinFlags): Promise<Joined> {
+/** Undefined if the file was refused, which is reported like a failed check. */
+async function installFromFile([file = "", ...more]: readonly string[], flags: JoinFlags): Promise<Joined | undefined> {
   if (more.length > 0 || (flags.token ?? flags.tokenFile ?? flags.name ?? flags.address) !== undefined) {
     throw new AppError("bad-request", "a host file comes alone, without a token, a name or an address", {
       hint: "To enrol with a token, name a signer by its URL, such as https://signer-1.internal:8080.",
@@ -163,7 +166,11 @@ async function installFromFile([file = "", ...more]: readonly string[], flags: J
   const machine = await readMachineFile(file);
   if (flags.register !== undefined && machine.cluster === GLOBAL_CLUSTER)
     throw new AppError("bad-request", "--register: a global host has no services", { hint: "Use it on workers." });
-  return { ...machine, ...installMachine(machine, flags) };
+  const conflict = await conflictOnHost(machine, flags);
+  if (conflict === undefined) return { ...machine, ...installMachine(machine, flags) };
+  note(`${findingsText(`The host file of ${machine.name}`, [conflict])}Nothing was changed on this host.`);
+  process.exitCode = EXIT_CONFIG;
+  return undefined;
 }
 
 async function installByToken(urls: readonly string[], flags: JoinFlags): Promise<Joined> {
@@ -218,14 +225,4 @@ export function registerWords(flags: string): string[] {
   const words = flags.split(/\s+/).filter((word) => word !== "");
   checkRegisterFlags(words);
   return words;
-}
-
-function isRunning(nodeDir: string): boolean {
-  try {
-    DataDir.assertUnused(nodeDir);
-    return false;
-  } catch (thrown) {
-    if (asAppError(thrown).code === "data-dir-in-use") return true;
-    throw thrown;
-  }
 }

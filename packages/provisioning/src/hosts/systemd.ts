@@ -145,7 +145,8 @@ export async function startService(
   } catch (cause) {
     throw new AppError("config-invalid", `cannot start ${service}: ${messageOf(cause)}`, {
       cause,
-      hint: `Run this as root. \`journalctl -u ${service}\` has its log.`,
+      hint:
+        process.getuid?.() === 0 ? `\`journalctl -u ${service}\` on this host shows the cause.` : "Run this as root.",
     });
   }
   if (waiting !== undefined) throw waiting;

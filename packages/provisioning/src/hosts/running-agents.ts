@@ -1,0 +1,109 @@
+/**
+ * Protects the agents that already run on a host from a host file that does not belong there. The full check comes only after the files are
+ * written, which is too late: the running agent would fail at its next start.
+ */
+import { X509Certificate } from "node:crypto";
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { isIPv6 } from "node:net";
+import { join } from "node:path";
+import { asAppError } from "@patina/base";
+import { DataDir } from "@patina/data-dir";
+import { GLOBAL_CLUSTER } from "@patina/operator";
+import { memberNameOf } from "@patina/security";
+import { parseAddress } from "@patina/system";
+import { parse } from "smol-toml";
+import { z } from "zod";
+import { type Finding, problem } from "../finding.js";
+import type { Directories } from "./install.js";
+import type { MachineFile } from "./machine-file.js";
+
+const listener = z.object({ address: z.string().optional() }).optional();
+const listeners = z.object({ gossip: listener, dns: listener });
+
+export function isAgentRunning(nodeDir: string): boolean {
+  try {
+    DataDir.assertUnused(nodeDir);
+    return false;
+  } catch (thrown) {
+    // A directory that cannot be used for another reason is reported by the full check, or by the agent's start.
+    return asAppError(thrown).code === "data-dir-in-use";
+  }
+}
+
+/** Undefined if the file can be installed without harm to a running agent. */
+export async function conflictOnHost(file: MachineFile, { etc, data }: Directories): Promise<Finding | undefined> {
+  const { cluster } = file;
+  const nodeDir = (of: string): string => join(data, of, "node");
+  const installed = existsSync(etc) ? readdirSync(etc).flatMap((name) => /^([^.]+)\.toml$/.exec(name)?.[1] ?? []) : [];
+  const running = installed.filter((it) => isAgentRunning(nodeDir(it)));
+  if (running.includes(cluster)) return otherNode(file, nodeDir(cluster)) ?? (await unusableDns(file, etc));
+  const neighbour = running.find((it) => (it === GLOBAL_CLUSTER) !== (cluster === GLOBAL_CLUSTER));
+  // An agent that was installed earlier, or has settings of its own, may use other ports than its host file names.
+  if (neighbour === undefined || installed.includes(cluster) || hasOwnAddress(etc, cluster, "gossip")) return undefined;
+  const address = listenersIn(file.config).gossip?.address;
+  if (address === undefined || (await bindFailure(address))?.code !== "EADDRINUSE") return undefined;
+  return problem(
+    "addresses",
+    `an agent of ${neighbour} runs on this host, and ${address} is in use`,
+    "A router can share a host if the worker is added first, and both are added with exactly the same --address. `patina fleet list` shows the addresses.",
+  );
+}
+
+function otherNode({ cluster, name, files }: MachineFile, nodeDir: string): Finding | undefined {
+  const certificate = files.find(({ path }) => path === `tls/${cluster}/member.crt`);
+  const named = certificate && memberNameOf(new X509Certificate(certificate.text))?.node;
+  const node = DataDir.nodeIdIn(nodeDir);
+  if (named === undefined || node === undefined || named === node) return undefined;
+  return problem(
+    "data directory",
+    `${nodeDir} belongs to node ${node}, which is running, and the host file of ${name} names node ${named}`,
+    `Check the address of ${name} with \`patina fleet list\`. To replace the running agent, stop it and move that directory away first.`,
+  );
+}
+
+async function unusableDns({ cluster, config }: MachineFile, etc: string): Promise<Finding | undefined> {
+  const wanted = listenersIn(config).dns?.address;
+  if (wanted === undefined || hasOwnAddress(etc, cluster, "dns")) return undefined;
+  const before = listenersIn(textOf(join(etc, `${cluster}.toml`))).dns?.address;
+  const failure = before === wanted ? undefined : await bindFailure(wanted);
+  const isAgentsPort = before !== undefined && parseAddress(before).port === parseAddress(wanted).port;
+  if (failure === undefined || (failure.code === "EADDRINUSE" && isAgentsPort)) return undefined;
+  return problem(
+    "addresses",
+    `dns.address: cannot listen on ${wanted}: ${failure.message}`,
+    `Choose another address with \`patina fleet init --dns\`, or for this host alone in ${join(etc, `${cluster}.local.toml`)}.`,
+  );
+}
+
+function hasOwnAddress(etc: string, cluster: string, section: "gossip" | "dns"): boolean {
+  if (listenersIn(textOf(join(etc, `${cluster}.local.toml`)))[section]?.address !== undefined) return true;
+  return new RegExp(`${section}_+address`, "i").test(textOf(join(etc, `${cluster}.env`)));
+}
+
+function textOf(path: string): string {
+  return existsSync(path) ? readFileSync(path, "utf8") : "";
+}
+
+function listenersIn(toml: string): z.infer<typeof listeners> {
+  try {
+    return listeners.parse(parse(toml));
+  } catch {
+    return {}; // The full check reports an invalid file.
+  }
+}
+
+/** Gossip and the DNS both need their UDP port. */
+async function bindFailure(address: string): Promise<NodeJS.ErrnoException | undefined> {
+  const { host, port } = parseAddress(address);
+  const socket = createSocket(isIPv6(host) ? "udp6" : "udp4");
+  try {
+    await once(socket.bind(port, host), "listening");
+    return undefined;
+  } catch (thrown) {
+    return thrown as NodeJS.ErrnoException;
+  } finally {
+    socket.close();
+  }
+}

@@ -18,7 +18,7 @@ import {
   UPLOAD_MS_MAX,
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import { entranceOf, type Fleet, isLocalSocket } from "@patina/operator";
+import { entranceOf, entrancesOf, type Fleet, isLocalSocket } from "@patina/operator";
 import { openFleetStore, openStore, restoreAside, testRestorePrefix, verifyByRestore } from "@patina/recovery";
 import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
@@ -123,7 +123,13 @@ async function listOfFleet(options: ClusterFlags): Promise<Map<string, CatalogEn
     isOnHost
       ? [...(await (await findClusterAgent(fleet, cluster)).call(API.listCheckpoints)).checkpoints]
       : listCheckpoints(await openFleetStore(fleet, cluster), cluster);
-  for (const cluster of clustersOf(fleet, options)) byCluster.set(cluster, await listOf(cluster));
+  const local = new Set(entrancesOf(fleet).map(({ cluster }) => cluster));
+  const wanted = clustersOf(fleet, options);
+  for (const cluster of wanted) {
+    if (isOnHost && wanted.length > 1 && !local.has(cluster))
+      note(`${cluster} is left out, because this host has no agent of it.`);
+    else byCluster.set(cluster, await listOf(cluster));
+  }
   return byCluster;
 }
 

@@ -4,7 +4,7 @@ import { resolve } from "node:path";
 import { AppError } from "@patina/base";
 import { type KeyRing, openObjectStore, type RetentionName } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
-import { AGENT_PORTS, CLUSTER_NAME, FleetDir, variablesSchema } from "@patina/provisioning";
+import { AGENT_PORTS, CLUSTER_NAME, FleetDir, type FleetPlan, variablesSchema } from "@patina/provisioning";
 import { pc } from "../colours.js";
 import { note } from "../output.js";
 import { chosenKey, type KeyFlags, noteKeyBackup } from "./fleet-store.js";
@@ -33,7 +33,7 @@ export async function addRegions(flags: InitFlags): Promise<void> {
 export async function init(flags: InitFlags): Promise<void> {
   const { region: regions = [], dir, checkpoints, retention, location, standalone, dns, register, env } = flags;
   if (typeof dns === "string") checkDns(dns);
-  if (typeof register === "string") (await import("./join.js")).registerWords(register);
+  if (typeof register === "string") await checkRegister(register);
   if (checkpoints !== undefined) openObjectStore(checkpoints); // Checks the URL, and makes no request.
   const wrong = regions.find((region) => !CLUSTER_NAME.test(region) || region === GLOBAL_CLUSTER);
   if (wrong !== undefined) {
@@ -45,6 +45,7 @@ export async function init(flags: InitFlags): Promise<void> {
   const before = fleet.isNew ? undefined : fleet.read();
   const settings = { checkpoints, retention, locations, standalone, dns, register };
   fleet.planWith(regions, settings); // Refuses before anything is written.
+  if (before !== undefined) checkSecondRegion(before, regions);
   const variables = env === false ? {} : env && { ...fleet.variables(), ...Object.fromEntries(env.map(variableOf)) };
   const key = await keyOf(fleet, before, flags);
   // The key comes first, so that no interruption leaves a fleet that looks as if it had none.
@@ -70,6 +71,32 @@ export async function init(flags: InitFlags): Promise<void> {
   const cluster = isStandalone === true || machines.length > 0 ? `--region ${regions[0]}` : "--global";
   note(pc.dim(`  patina fleet add NAME ${cluster} --address HOST --ssh`));
   note(pc.dim(`  export PATINA_IDENTITY=${resolve(fleet.operator)}     # for --addr and contexts`));
+}
+
+/** Standalone workers deny the apps of other regions until a router has introduced itself, which a router that is only listed has not done. */
+function checkSecondRegion(
+  { regions, existing_regions: existing, machines }: FleetPlan,
+  added: readonly string[],
+): void {
+  const [only = "", ...others] = regions;
+  if (others.length > 0 || existing?.includes(only) !== true || added.every((region) => region === only)) return;
+  if (machines.every(({ cluster }) => cluster !== GLOBAL_CLUSTER)) {
+    throw new AppError("bad-request", `${only} ran standalone, and a second region needs routers`, {
+      hint: "Add routers first: `patina fleet add router-1 --global --address HOST --ssh`.",
+    });
+  }
+  note(
+    `Before you start apps in the new region, check that \`patina status\` shows the routers as ready. Until a router has reached ${only}, its workers call those apps absent.`,
+  );
+}
+
+async function checkRegister(flags: string): Promise<void> {
+  const words = (await import("./join.js")).registerWords(flags);
+  if (/--services[ =](?!\/)/.test(words.join(" "))) {
+    throw new AppError("bad-request", "--register: --services needs an absolute path on the workers", {
+      hint: "Write --register '--services /etc/patina/services'.",
+    });
+  }
 }
 
 function checkDns(text: string): void {

@@ -38,6 +38,9 @@ export async function unlist(
   const plan = fleet.read();
   fleet.write({ ...plan, machines: plan.machines.filter((each) => each.cluster !== cluster || each.name !== name) });
   if (node !== undefined) fleet.forgetKey(machine);
+  const wasLastRouter = cluster === GLOBAL_CLUSTER && plan.machines.filter((it) => it.cluster === cluster).length === 1;
+  if (wasLastRouter && plan.regions.length === 1)
+    note("The fleet has no routers now. Add one, or make it standalone as ops/guide/operate/standalone.md describes.");
   if (machine.signer === true)
     note(
       `It has the key of the signers' authority, which counts until you replace it: patina fleet rotate --region ${cluster}`,

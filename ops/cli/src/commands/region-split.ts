@@ -87,7 +87,12 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
     dir.write({ ...before, machines: [...others, ...moving] });
     const preparation = {
       what: `stopping the agent of ${from}`,
-      script: `systemctl disable --now patina-regional@${from}`,
+      script: [
+        `systemctl disable --now patina-regional@${from}`,
+        // The host may have no registrar. Stopping the drain unit would try to drain the worker, so it is only disabled.
+        `if [ -e /etc/patina/${from}.register.env ]; then systemctl disable --now patina-register@${from}; fi`,
+        `systemctl disable patina-drain@${from}`,
+      ].join(" && "),
     };
     await (await import("./fleet-delivery.js")).handOver(dir, moving, flags, { preparation });
     if (flags.ssh === true && moving.length === workers.length)

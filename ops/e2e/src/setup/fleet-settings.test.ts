@@ -50,6 +50,13 @@ test("a fleet is standalone until its first router, which shares the worker's ho
   expect(await outputOf(patina("fleet list"))).toMatch(/router +https:\S+:8081[^]*worker +https:\S+:8080/);
 });
 
+test("a second region is refused after the only router was removed again", SLOW, async () => {
+  await outputOf(patina("fleet init iad --standalone"));
+  await add("global", "router");
+  expect((await patina("fleet remove global router --keep-valid")).stderr).toContain("no routers now");
+  await expectRefused("region add fra", "needs routers");
+});
+
 test("a host gets the fleet's settings, and keeps its own", SLOW, async () => {
   const env = join(dir, "etc/iad.env");
   const variables = (): unknown => readEnvironmentFile(readFileSync(env), env).variables;
@@ -79,6 +86,7 @@ test("bad settings create no fleet", SLOW, async () => {
   await expectRefused("fleet init iad --dns 8081", "need that port");
   await expectRefused("fleet init iad --env NOT_SET_ANYWHERE", "unset or empty");
   await expectRefused("fleet init iad --env SECRET=value", "names of variables");
+  await expectRefused("fleet init iad --register --services=services", "absolute path");
   await expectRefused("fleet init iad --register --dokcer", "unknown option");
   expect(existsSync(join(dir, "fleet"))).toBe(false);
 });

@@ -122,7 +122,7 @@ export class WorkerSource implements ViewSource {
   /** Why a worker that knows no router cannot speak for other regions. */
   get whyNoRouter(): string {
     return this.#options.own.isStandalone?.() === true
-      ? "this worker has not yet confirmed with its peers that the fleet still has no routers"
+      ? "this worker is not in step with its peers, so it cannot answer for the whole fleet"
       : "no global agent is configured";
   }
 

@@ -1,5 +1,5 @@
 /** Options of the commands that work on the fleet's directory. They load without the code that makes keys. */
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 
 export function withDir(command: Command): Command {
   const text = "the fleet's directory, with its keys: keep it on your own host, and back it up";
@@ -12,10 +12,17 @@ export function withHostFiles(command: Command): Command {
 
 export function withSsh(command: Command): Command {
   return command.option("--ssh", "run `patina join` on each host over SSH, instead of writing its host file").addOption(
-    new Option("--ssh-user <name>", "like --ssh, but log in as this user and use sudo (default: root)").implies({
-      ssh: true,
-    }),
+    new Option("--ssh-user <name>", "like --ssh, but log in as this user and use sudo (default: root)")
+      .argParser(userName)
+      .implies({
+        ssh: true,
+      }),
   );
+}
+
+function userName(text: string): string {
+  if (text.trim() === "") throw new InvalidArgumentError("Write the name of a user, such as admin.");
+  return text;
 }
 
 export function withLocations(command: Command): Command {

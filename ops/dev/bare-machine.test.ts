@@ -15,6 +15,8 @@ import { BASE_PROGRAMS, programsNeededIn } from "./tidy/programs.js";
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** A command that hangs because of a missing program fails after this time. */
 const ENDS_WITHIN_MS = 45_000;
+/** The test runner needs about a second to load each file, even if it then skips all of its tests. */
+const LOADS_FILE_WITHIN_MS = 4000;
 
 const bin = mkdtempSync(join(tmpdir(), "patina-bare-"));
 afterAll(() => rmSync(bin, { recursive: true }));
@@ -29,13 +31,16 @@ for (const program of BASE_PROGRAMS) {
  * Runs a Node program on the bare machine. The environment is new, so that a nested test runner does not consider itself a
  * worker.
  */
-async function run(...args: string[]): Promise<{ code: number | null; out: string; err: string }> {
+async function run(
+  args: readonly string[],
+  withinMs = ENDS_WITHIN_MS,
+): Promise<{ code: number | null; out: string; err: string }> {
   const env = { PATH: bin, HOME: bin, TMPDIR: bin, NO_COLOR: "1" };
   const child = spawn(process.execPath, args, {
     cwd: ROOT,
     env,
     stdio: ["ignore", "pipe", "pipe"],
-    timeout: ENDS_WITHIN_MS,
+    timeout: withinMs,
   });
   const [[code], out, err] = await Promise.all([
     once(child, "close") as Promise<[number | null]>,
@@ -60,23 +65,26 @@ function needyFiles(): Map<string, string[]> {
 test("tests with a missing program are skipped, and the summary names every missing program", async () => {
   const needy = needyFiles();
   const vitest = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts", "--no-cache"];
-  const { code, out } = await run(...vitest, "--tags-filter=needs-program", ...needy.keys());
+  const { code, out } = await run(
+    [...vitest, "--tags-filter=needs-program", ...needy.keys()],
+    needy.size * LOADS_FILE_WITHIN_MS,
+  );
   expect(out).toMatch(/\n0 passed, 0 failed, \d+ skipped\n$/);
   expect(code).toBe(0);
   const programs = [...needy.values()].flat();
   expect(programs).toContain("dig");
   for (const program of [...programs, "radosgw"])
     expect(out).toMatch(new RegExp(`^skipped \\d+: .*\\b${program}\\b`, "m"));
-});
+}, 600_000);
 
 test("a benchmark prints only JSON", async () => {
-  const { code, out, err } = await run("ops/bench/dist/main.js", "opening", "--quick", "-o", "json");
+  const { code, out, err } = await run(["ops/bench/dist/main.js", "opening", "--quick", "-o", "json"]);
   expect({ code, err }).toEqual({ code: 0, err: "" });
   for (const line of out.trimEnd().split("\n")) expect(JSON.parse(line)).toMatchObject({ suite: "opening" });
 });
 
 test("a scenario names the programs that it lacks", async () => {
-  const { code, out } = await run("ops/scenarios/dist/main.js", "crash");
+  const { code, out } = await run(["ops/scenarios/dist/main.js", "crash"]);
   expect(out).toMatch(/^crash: skipped: not installed: .*\bnft\b/);
   expect(code).toBe(0);
 });

@@ -18,6 +18,7 @@ export { Agent } from "./processes/agent.js";
 export { untilEqual, untilJoined, untilNamed } from "./processes/agreement.js";
 export {
   type CommandResult,
+  type Environment,
   outputOf,
   runAgent,
   runCommand,
@@ -40,7 +41,7 @@ export { startBrowser } from "./tools/browser.js";
 export { startConsul } from "./tools/consul.js";
 export { startEnvoy } from "./tools/envoy.js";
 export { Kubernetes, KUBERNETES_PROGRAMS } from "./tools/kubernetes.js";
-export { manualBlocks, manualText } from "./tools/manual.js";
+export { manualBlocks } from "./tools/manual.js";
 export { needsPodman, startPodman } from "./tools/podman.js";
 export { guideBlock, programsOf, PROXIES, proxyConfig, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
 export { Runbook } from "./tools/runbook.js";

@@ -57,6 +57,7 @@ function finder(routers: readonly string[]): PlacementFinder {
   const view = new View({ clock: systemClock, config: defaultViewConfig, source });
   onTestFinished(() => [view, source].forEach((it) => it.close()));
   return new PlacementFinder({
+    isWholeFleet: () => false,
     region: "iad",
     parts,
     view,

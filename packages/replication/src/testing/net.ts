@@ -24,7 +24,7 @@ export class Net {
   loses: (from: string, frame: Frame) => boolean = () => false;
   /** Streams between these two do not open. `closeCut` closes open ones. */
   isCut: (from: string, to: string) => boolean = () => false;
-  losesDatagram: (from: string) => boolean = () => false;
+  losesDatagram: (from: string, to: string) => boolean = () => false;
   config: AgentConfig = testAgentConfig;
   /** Travel time of a frame. */
   frameMs = 1;
@@ -105,7 +105,7 @@ export class Net {
   #do(from: string, host: Host, effect: NodeEffect): void {
     switch (effect.kind) {
       case "datagram":
-        if (this.losesDatagram(from)) return;
+        if (this.losesDatagram(from, effect.to)) return;
         return this.give(effect.to, { kind: "datagram", from, bytes: effect.bytes }, 1);
       case "wake":
         return this.give(from, { kind: "wake", timer: effect.timer }, effect.afterMs);

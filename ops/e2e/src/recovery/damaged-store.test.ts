@@ -70,7 +70,8 @@ async function untilRepaired(): Promise<void> {
     WITHIN_MS,
   );
   await until("status passes", async () => passes("status"), WITHIN_MS);
-  expect(await lost()).toEqual([]);
+  // For up to a minute after the new base, another member's delta may still build on the damaged one.
+  await expect.poll(lost, { timeout: 2 * WITHIN_MS }).toEqual([]);
 }
 
 async function untilReady(): Promise<void> {

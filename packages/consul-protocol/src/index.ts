@@ -14,6 +14,7 @@ export {
   type SeparateCheck,
 } from "./check.js";
 export { type Dialect, isRecord, plainKey, plainKeys, UnsupportedCheck } from "./fields.js";
+export { LISTED_FIELDS } from "./listed-fields.js";
 export { defaultPort, readService, type Service } from "./service.js";
 export { checkOf, INDEXES, nodeId, registered, tagged } from "./shapes.js";
 export { readWeight, WEIGHT_ADVICE, weightTags } from "./weights.js";

@@ -1,6 +1,6 @@
 /** One finding, as the judge gives it to every interface. */
 import { GLOBAL } from "./facts.js";
-import { kindOf, type Severity } from "./kinds.js";
+import { kindOf, MEMBERS, type Severity } from "./kinds.js";
 import { count } from "./words.js";
 
 export interface Finding {
@@ -17,19 +17,25 @@ export interface Finding {
   readonly detail: string;
   /** Both in one sentence, as `patina status` prints it. */
   readonly text: string;
+  /** Whether traffic is affected, and how. */
+  readonly impact: string;
   readonly remedy: string;
   readonly runbook: string;
+  /** The apps that it names, so that the page can link to them. */
+  readonly apps?: readonly string[];
   /** The findings that it causes, and the same finding at other agents. */
   readonly effects: readonly Finding[];
 }
 
 export type Particulars = Pick<Finding, "text"> &
-  Partial<Pick<Finding, "severity" | "count" | "title" | "detail" | "remedy">> & { readonly agent?: string };
+  Partial<Pick<Finding, "severity" | "count" | "title" | "detail" | "impact" | "remedy" | "apps">> & {
+    readonly agent?: string;
+  };
 
 export const APPS = "apps";
 
 export function findingOf(name: string, cluster: string, { agent, ...own }: Particulars): Finding {
-  const [severity, title, remedy, runbook] = kindOf(name);
+  const [severity, title] = kindOf(name);
   const isOne = agent !== undefined && (own.count ?? 1) === 1;
   return {
     name,
@@ -42,10 +48,35 @@ export function findingOf(name: string, cluster: string, { agent, ...own }: Part
         ? `${cluster === GLOBAL ? "The global tier" : cluster} ${title}`
         : titleOf(cluster, agent, own.count ?? 1, title),
     detail: "",
-    remedy: remedyIn(cluster, remedy).replace("NAME", () => (isOne ? shellWord(workerOf(agent)) : "NAME")),
-    runbook: `ops/${runbook}`,
+    ...adviceOf(name, cluster, isOne ? workerOf(agent) : undefined),
     ...own,
     effects: [],
+  };
+}
+
+/** A router has no machines, so these findings mean something else in the global tier. */
+const OF_ONE_ROUTER = new Set([
+  "silent-agent",
+  "unheard-member",
+  "expired-certificate",
+  "shut-out",
+  "blocked-datagrams",
+  "overloaded-host",
+]);
+const ROUTER_IMPACT = "Traffic is not affected as long as another router is healthy";
+
+/** What a kind of finding means in one cluster. If the remedy needs an agent's name and there is none, it lists the agents instead. */
+export function adviceOf(
+  name: string,
+  cluster: string,
+  agent?: string,
+): Pick<Finding, "impact" | "remedy" | "runbook"> {
+  const [, , general, runbook, impact] = kindOf(name);
+  const remedy = remedyIn(cluster, agent === undefined && general.includes(" NAME ") ? MEMBERS : general);
+  return {
+    impact: cluster === GLOBAL && OF_ONE_ROUTER.has(name) ? ROUTER_IMPACT : impact,
+    remedy: remedy.replace(" NAME ", () => ` ${shellWord(agent ?? "")} `),
+    runbook: `ops/${runbook}`,
   };
 }
 

@@ -7,7 +7,7 @@ export { APP_STATES, type AppPlace, type AppState, appStateOf, AppTally, tallyOf
 export { isOfBackup } from "./causes.js";
 export { pendingText } from "./conditions.js";
 export { type AgentFacts, type ClusterFacts, type FleetFacts, GLOBAL, type HurtApps } from "./facts.js";
-export { APPS, type Finding, nextStepOf, remedyIn, shellWord, withEffects, workerOf } from "./finding.js";
+export { adviceOf, APPS, type Finding, nextStepOf, remedyIn, shellWord, withEffects, workerOf } from "./finding.js";
 export { causeText, judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
 export { isSupported } from "./releases.js";

@@ -63,7 +63,7 @@ test("the hurt apps come first, and say `at least` while a region is uncounted",
   expect(judged(["iad"]).map(({ title }) => title)).toEqual([
     "At least 7 apps are down",
     "w in iad does not answer",
-    "iad has not counted all its apps",
+    "iad has not finished checking its apps",
   ]);
 });
 
@@ -90,7 +90,7 @@ test("a store that refuses writes is one finding, and changes that wait are its 
     saying("a", "refused-checkpoint"),
   ];
   const findings = judgeFleet({ clusters: [asked("iad", agents, { backup: { ageMs: 700_000, waitingMs: 90_000 } })] });
-  expect(findings).toMatchObject([{ title: "2 workers in iad cannot take checkpoints", severity: "problem" }]);
+  expect(findings).toMatchObject([{ title: "2 workers in iad cannot write checkpoints", severity: "problem" }]);
   expect(withEffects(findings).map(({ name }) => name)).toContain("waiting-changes");
 });
 

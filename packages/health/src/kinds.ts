@@ -1,123 +1,192 @@
 /**
- * Every kind of finding, with its severity, its remedy and its runbook. `patina status`, the web page and the metrics take them from here.
+ * Every kind of finding, with its severity, its remedy, its runbook and its impact. `patina status`, the web page and the metrics take them from here.
  *
  *   problem   traffic or data is affected: `status` fails, and the page is red
- *   warning   apps are hurt, or it will matter at the next restart or accident
+ *   warning   apps are unhealthy, or it will matter at the next restart or accident
  *   note      an operator's own doing, which is easy to forget, or a limit of what is known
  */
 export const SEVERITIES = ["problem", "warning", "note"] as const;
 export type Severity = (typeof SEVERITIES)[number];
 
-/** The title follows the name of its subject. In a remedy, `CLUSTER` stands for `--region NAME` or `--global`. A runbook lies in `ops/`. */
-type Kind = readonly [severity: Severity, title: string, remedy: string, runbook: string];
+/**
+ * The title follows the name of its subject. In a remedy, `CLUSTER` stands for `--region NAME` or `--global`, and `NAME` for the agent.
+ * The runbook is a path below `ops/`. The impact says whether traffic is affected. No text ends with a full stop.
+ */
+type Kind = readonly [severity: Severity, title: string, remedy: string, runbook: string, impact: string];
 
+// Remedies that several kinds share.
 const DOCTOR = "Test the store with `patina checkpoint doctor`";
-const MEMBERS = "See whom the agents reach with `patina members CLUSTER`";
-const WORKERS = "See the workers with `patina workers list CLUSTER`";
-const CONFIG = "Correct the file, and test it with `patina config check`";
+export const MEMBERS = "See which agents are reachable with `patina members CLUSTER`";
+const WORKERS = "List the workers with `patina workers list CLUSTER`";
 /** A silent host may only be cut off, and a removal deletes its machines. So the advice ends with the dry run. */
-export const IF_GONE = "Check its agent, and the network to it. If the host is gone for good, begin with";
-const CLOCK = "Repair the host's time service";
-const HURT = "List them with `patina apps list --health hurt`";
+export const IF_GONE = "Check its agent and its network. If the host is permanently gone, preview its removal with";
+const CLOCK = "Fix the host's time synchronization";
+const UNHEALTHY = "List them with `patina apps list --health unhealthy`";
+const QUARANTINE = "See the reasons with `patina quarantine list CLUSTER`";
+const SALVAGE = "Review them with `patina salvage list CLUSTER`";
+const RENEW = "Renew the certificates with `patina fleet renew CLUSTER`";
+const RESUME = "End the drain with `patina workers resume NAME CLUSTER`";
+
+// Impacts that several kinds share.
+const NONE = "Traffic is not affected";
+const UNKNOWN = "This report may be missing problems that affect traffic";
+const BACKUP = "Traffic is not affected, but recent changes may not be backed up";
+const STALE = "Some endpoint lists may be outdated";
+const PARTITION = "Each side keeps answering lookups, but does not see the other side's changes";
+const SAVED = "Machines in those rows are missing or outdated in endpoint lists, unless you replay the rows";
+const EXPIRY = "Traffic is not affected until the certificate expires";
+const CLIENTS = "Clients are rejected once their credential has expired";
+const REGIONAL = "Requests to these apps are likely to fail, unless another region serves them";
+const WORKER = "This worker's machines receive no traffic";
+const MACHINES = "Those machines receive no traffic";
+const NO_ROUTERS =
+  "Workers keep resolving their own region's apps and the apps that they have cached, but see no changes from other regions";
 
 /** Agents have reported these since 0.3.0 or earlier. Alerts select them in `patina_findings`, so no name joins or leaves this table. */
 // prettier-ignore
 const ALERTED = {
-  "shared-address":       ["problem", "shares its address", "Set gossip.advertise to each host's own address", "guide/operate/host.md"],
-  "unwritable-disk":      ["problem", "cannot write to its disk", "Free space, or make the disk writable", "guide/operate/monitoring.md#a-disk-that-takes-no-writes"],
-  "silent-seeds":         ["warning", "has silent seeds", "Check gossip.seeds and their port", "guide/operate/sizing.md#ports"],
-  "divided-region":       ["problem", "runs apart from other agents", MEMBERS, "guide/operate/troubleshooting.md#data-is-wrong-or-lost"],
-  "separate-store":       ["problem", "has a store of its own", DOCTOR, "guide/operate/checkpoints.md#using-s3"],
-  "foreign-store":        ["problem", "has another fleet's store", DOCTOR, "guide/operate/checkpoints.md#a-store-belongs-to-one-fleet"],
-  "unreadable-store":     ["problem", "cannot read the store", DOCTOR, "guide/operate/store.md#when-the-store-fails"],
-  "failing-checkpoints":  ["problem", "cannot take checkpoints", DOCTOR, "guide/operate/store.md#when-the-store-fails"],
-  "unrestorable-backup":  ["problem", "may be unable to restore the backup", "Run `patina checkpoint verify CLUSTER`", "runbooks/damaged-checkpoint.md"],
-  "former-store":         ["warning", "names the former store", CONFIG, "guide/operate/store.md#moving-to-another-store-or-key"],
-  "ignored-proxy":        ["warning", "ignores the host's proxy", CONFIG, "guide/operate/host.md#a-proxy"],
-  "unusable-api":         ["warning", "has an address that routers cannot use", CONFIG, "guide/operate/host.md"],
-  "unpublishable-apps":   ["problem", "cannot publish some apps", "Rename those apps", "guide/use/schema.md#deciding-which-apps-are-published"],
-  "schema-without-apps":  ["problem", "has a schema without apps", "Mark a table with @app, and run `patina schema apply`", "guide/use/schema.md#bringing-your-own-schema"],
-  "unfinished-moves":     ["problem", "has unfinished moves", "Run the same `patina move` again", "guide/use/moves.md#open-moves"],
-  "partial-catalog":      ["problem", "lacks a region in its catalog", "Check that region", "guide/integrate/prometheus.md"],
-  "oversized-apps":       ["problem", "has apps beyond the limits", "Delete old rows of those apps", "guide/use/placement.md#large-apps"],
-  "stalled-replication":  ["problem", "gets no changes from some members", "Check the MTU and the firewall between them", "guide/use/placement.md#when-changes-do-not-arrive"],
-  "blocked-datagrams":    ["problem", "gets no datagrams from some members", "Open the gossip port for UDP", "guide/operate/sizing.md#ports"],
-  "overdue-changes":      ["problem", "lacks changes that its peers have", "Check the clocks, the network and the disk", "guide/use/placement.md#when-changes-do-not-arrive"],
-  "quarantined-changes":  ["problem", "cannot apply some changes", "Run `patina quarantine list`", "guide/use/data.md#checking-and-repairing-copies"],
-  "quarantined-rows":     ["problem", "ignores rows of the index", "Run `patina quarantine list`", "guide/operate/global-index.md#invalid-rows-and-switches"],
-  "salvaged-rows":        ["problem", "has put rows aside", "Run `patina salvage list CLUSTER`", "guide/operate/undo.md#salvaged-rows"],
-  "rolled-back-rows":     ["note",    "has rows from before a rollback", "Run `patina salvage list CLUSTER`", "guide/operate/undo.md#salvaged-rows"],
-  "unusable-authorities": ["problem", "cannot read a region's authority", "Correct that file in borders.authorities", "guide/operate/security.md#between-the-tiers"],
-  "unusable-switches":    ["problem", "cannot read its switches", "Correct that file", "guide/operate/global-index.md#invalid-rows-and-switches"],
-  "open-api":             ["warning", "has an open API", "Set api.access", "guide/operate/security.md#who-may-call-the-api"],
-  "open-listener":        ["warning", "has an open listener", "Set api.access", "guide/operate/security.md#other-listeners"],
-  "unpublished-tables":   ["warning", "leaves machines unpublished", "Add their table to the view app_placement", "guide/use/schema.md#deciding-which-apps-are-published"],
-  "schema-file":          ["warning", "has a schema file that differs", "Compare it with `patina schema show CLUSTER`", "guide/use/schema.md#schema-files"],
-  "expiring-certificate": ["problem", "has a certificate that ends soon", "Run `patina fleet renew`", "guide/operate/keys.md#renewing-certificates"],
-  "expiring-authority":   ["warning", "has an authority that ends soon", "Run `patina fleet rotate`", "guide/operate/keys.md#what-ends-when"],
-  "expiring-tokens":      ["warning", "has tokens that end soon", "Run `patina token extend`", "guide/operate/keys.md#extending-a-token"],
-  "expiring-clients":     ["warning", "has clients whose certificates end soon", "Make new ones with `patina tls client`", "guide/operate/keys.md#what-ends-when"],
-  "failing-renewal":      ["warning", "cannot renew its certificate", "Start a signer", "guide/operate/enrol.md#renewal"],
-  "unreachable-routers":  ["problem", "cannot reach a router", "Check the routers, and the way to global.apis", "runbooks/lost-global-tier.md"],
-  "lost-region":          ["problem", "counts a region as lost", "Check its agents, and the way to them. If their disks are lost, `patina checkpoint info` shows what can be restored", "runbooks/lost-region.md"],
-  "silent-registrar":     ["problem", "has a silent registrar", "Start `patina register`, and read its log", "guide/use/register.md#when-its-machines-pass"],
-  "registrar-problems":   ["warning", "has a registrar with problems", "Read the registrar's log", "guide/use/register.md"],
-  "failing-apps":         ["warning", "sees apps whose checks all fail", "Run `patina apps explain APP`", "guide/operate/troubleshooting.md#an-app-has-no-endpoints"],
-  "removed-worker":       ["problem", "runs after its removal", "Stop the host, or run `patina workers resume`", "guide/operate/workers.md#removing-a-worker"],
-  "renamed-worker":       ["problem", "has machines under a former name", "Register them again", "guide/operate/workers.md#reusing-a-workers-name"],
-  "duplicate-worker":     ["problem", "shares its name with another host", "Stop one host, or rename its worker", "guide/operate/workers.md#reusing-a-workers-name"],
-  "waiting-machines":     ["problem", "has machines of a former host", WORKERS, "guide/operate/workers.md#reusing-a-workers-name"],
-  "inherited-drain":      ["problem", "has a former host's drain", "Run `patina workers resume`", "guide/operate/workers.md#reusing-a-workers-name"],
-  "dropped-rows":         ["problem", "cannot write its dropped rows again", "Read the agent's log", "guide/operate/workers.md#autoscaling"],
-  "unfinished-shutdown":  ["problem", "runs after its shutdown", "Run `patina workers resume`", "guide/operate/workers.md#rebooting-a-worker"],
-  "hidden-machines":      ["problem", "hides machines of silent workers", WORKERS, "guide/operate/workers.md#removing-a-worker"],
-  "abandoned-rows":       ["warning", "has rows of workers that are gone", WORKERS, "guide/operate/workers.md#removing-a-worker"],
-  "wrong-clock":          ["problem", "has a wrong clock", CLOCK, "guide/reference/guarantees.md"],
-  "future-stamps":        ["problem", "has writes from the future", CLOCK, "guide/operate/checkpoints.md#stamps-from-the-future"],
-  "shut-out":             ["problem", "is shut out of its cluster", "Stop the host, or give it a new certificate", "guide/operate/revoke.md"],
-  "unconfirmed-clock":    ["warning", "has a clock that has jumped", CLOCK, "guide/reference/guarantees.md"],
-  "overloaded-host":      ["warning", "is overloaded", "Give the agent more processor time", "guide/operate/sizing.md#hosts"],
-  drained:                ["note",    "reports a drain", "End it with `patina workers resume` or `patina region resume`", "guide/operate/workers.md#rebooting-a-worker"],
+  "shared-address":       ["problem", "shares its gossip address with another agent", "Set gossip.advertise to each host's own address", "guide/operate/host.md", STALE],
+  "unwritable-disk":      ["problem", "cannot write to its disk", "Free up space, or make the disk writable", "guide/operate/monitoring.md#a-disk-that-takes-no-writes",
+                           "This agent still answers lookups, but it rejects writes and its data may be outdated"],
+  "silent-seeds":         ["warning", "has seeds that do not respond", "Check gossip.seeds, and that the gossip port is open", "guide/operate/sizing.md#ports",
+                           "Traffic is not affected as long as the agent reaches the rest of its cluster"],
+  "divided-region":       ["problem", "is partitioned from other agents", MEMBERS, "guide/operate/troubleshooting.md#data-is-wrong-or-lost", PARTITION],
+  "separate-store":       ["problem", "uses a different checkpoint store than its peers", DOCTOR, "guide/operate/checkpoints.md#using-s3", BACKUP],
+  "foreign-store":        ["problem", "uses another fleet's checkpoint store", DOCTOR, "guide/operate/checkpoints.md#a-store-belongs-to-one-fleet", BACKUP],
+  "unreadable-store":     ["problem", "cannot read the checkpoint store", DOCTOR, "guide/operate/store.md#when-the-store-fails", BACKUP],
+  "failing-checkpoints":  ["problem", "cannot write checkpoints", DOCTOR, "guide/operate/store.md#when-the-store-fails", BACKUP],
+  "unrestorable-backup":  ["problem", "may be unable to restore the backup", "Test a restore with `patina checkpoint verify CLUSTER`", "runbooks/damaged-checkpoint.md",
+                           "Traffic is not affected, but a restore could fail or lose data"],
+  "former-store":         ["warning", "is still configured with the previous checkpoint store", "Name the new store in the agent's configuration file, and restart the agent", "guide/operate/store.md#moving-to-another-store-or-key", NONE],
+  "ignored-proxy":        ["warning", "ignores the host's HTTP proxy", "Configure the proxy in the agent's configuration file, and restart the agent", "guide/operate/host.md#a-proxy", NONE],
+  "unusable-api":         ["warning", "has an address that routers cannot use", "Correct api.advertise, and restart the agent", "guide/operate/host.md",
+                           "Traffic is not affected as long as routers can reach another agent in the region"],
+  "unpublishable-apps":   ["problem", "cannot publish some apps", "Rename those apps", "guide/use/schema.md#deciding-which-apps-are-published",
+                           "Other regions cannot find those apps"],
+  "schema-without-apps":  ["problem", "has a schema that defines no apps", "Mark a table with @app, and apply the schema again", "guide/use/schema.md#bringing-your-own-schema",
+                           "Other regions cannot find any app in this region"],
+  "unfinished-moves":     ["problem", "has unfinished moves", "Finish them with `patina move --settle`", "guide/use/moves.md#open-moves",
+                           "The machines that were being moved may receive no traffic"],
+  "partial-catalog":      ["problem", "is missing a region in its catalog", "Check that the missing region's agents are running", "guide/integrate/prometheus.md",
+                           "Prometheus and Consul clients may not see that region's machines"],
+  "oversized-apps":       ["problem", "has apps that exceed the size limits", "Delete old rows of those apps", "guide/use/placement.md#large-apps",
+                           "The endpoint lists of those apps are incomplete"],
+  "stalled-replication":  ["problem", "is not receiving changes from some members", "Check the MTU and the firewall between them", "guide/use/placement.md#when-changes-do-not-arrive", STALE],
+  "blocked-datagrams":    ["problem", "is not receiving UDP packets from some members", "Open the gossip port for UDP", "guide/operate/sizing.md#ports",
+                           "Running workers may be considered down, and lose their traffic"],
+  "overdue-changes":      ["problem", "is missing changes that its peers have", "Check the clocks, the network and the disk", "guide/use/placement.md#when-changes-do-not-arrive", STALE],
+  "quarantined-changes":  ["problem", "cannot apply some changes", QUARANTINE, "guide/use/data.md#checking-and-repairing-copies", STALE],
+  "quarantined-rows":     ["problem", "is ignoring invalid index rows", QUARANTINE, "guide/operate/global-index.md#invalid-rows-and-switches",
+                           "Lookups of the affected apps may miss a region"],
+  "salvaged-rows":        ["problem", "has saved rows that a restore removed", SALVAGE, "guide/operate/undo.md#salvaged-rows", SAVED],
+  "rolled-back-rows":     ["note",    "has saved rows from before a rollback", SALVAGE, "guide/operate/undo.md#salvaged-rows", SAVED],
+  "unusable-authorities": ["problem", "cannot read a region's CA certificate", "Correct that file in borders.authorities", "guide/operate/security.md#between-the-tiers",
+                           "This router may reject that region's updates, and miss its new apps"],
+  "unusable-switches":    ["problem", "cannot read its switches file", "Correct the switches file", "guide/operate/global-index.md#invalid-rows-and-switches",
+                           "Traffic is not affected, but changes to that file do not take effect"],
+  "open-api":             ["warning", "has an API without access control", "Set api.access", "guide/operate/security.md#who-may-call-the-api",
+                           "Traffic is not affected, but anyone who can reach the API can change data"],
+  "open-listener":        ["warning", "has a listener without access control", "Set api.access", "guide/operate/security.md#other-listeners",
+                           "Traffic is not affected, but anyone who can reach the listener can use it"],
+  "unpublished-tables":   ["warning", "has machines that are not published", "Add their table to the view app_placement", "guide/use/schema.md#deciding-which-apps-are-published",
+                           "Other regions may not find those machines"],
+  "schema-file":          ["warning", "has a schema file that differs from the schema in use", "Compare it with `patina schema show CLUSTER`", "guide/use/schema.md#schema-files", NONE],
+  "expiring-certificate": ["problem", "has a certificate that expires soon", RENEW, "guide/operate/keys.md#renewing-certificates", EXPIRY],
+  "expiring-authority":   ["warning", "has a CA that expires soon", "Preview its replacement with `patina fleet rotate CLUSTER --dry-run`", "guide/operate/keys.md#what-ends-when", EXPIRY],
+  "expiring-tokens":      ["warning", "has tokens that expire soon", "Find them with `patina token list CLUSTER`, and extend them", "guide/operate/keys.md#extending-a-token", CLIENTS],
+  "expiring-clients":     ["warning", "has client certificates that expire soon", "Issue new certificates, as `patina tls client --help` shows", "guide/operate/keys.md#what-ends-when", CLIENTS],
+  "failing-renewal":      ["warning", "cannot renew its certificate", "Check that a signer is running and reachable", "guide/operate/enrol.md#renewal", EXPIRY],
+  "unreachable-routers":  ["problem", "cannot reach a router", "Check the routers, and the network path to the addresses in global.apis", "runbooks/lost-global-tier.md", NO_ROUTERS],
+  "lost-region":          ["problem", "cannot reach a region", "Check the region's agents and its network. If their disks are lost, `patina checkpoint info` shows what can be restored", "runbooks/lost-region.md",
+                           "Traffic goes to other regions where possible. Apps that run only in that region may be unreachable"],
+  "silent-registrar":     ["problem", "has a registrar that is not responding", "Start the registrar on that host", "guide/use/register.md#when-its-machines-pass",
+                           "The registrar's machines may lose their traffic"],
+  "registrar-problems":   ["warning", "has a registrar that reports errors", "Correct the service definitions that the registrar names", "guide/use/register.md",
+                           "The affected services may be missing or outdated"],
+  "failing-apps":         ["warning", "has apps whose health checks all fail", UNHEALTHY, "guide/operate/troubleshooting.md#an-app-has-no-endpoints", REGIONAL],
+  "removed-worker":       ["problem", "is still running after being removed", "Stop the host, or bring it back with `patina workers resume NAME CLUSTER`", "guide/operate/workers.md#removing-a-worker", WORKER],
+  "renamed-worker":       ["problem", "has machines under its previous name", "Register those machines again", "guide/operate/workers.md#reusing-a-workers-name", MACHINES],
+  "duplicate-worker":     ["problem", "shares its name with another host", "Stop one host, or rename its worker", "guide/operate/workers.md#reusing-a-workers-name",
+                           "The machines on one of the hosts may receive no traffic"],
+  "waiting-machines":     ["problem", "has machines from a previous host", WORKERS, "guide/operate/workers.md#reusing-a-workers-name", MACHINES],
+  "inherited-drain":      ["problem", "has inherited a previous host's drain", RESUME, "guide/operate/workers.md#reusing-a-workers-name", WORKER],
+  "dropped-rows":         ["problem", "cannot restore its automatically removed rows", "Fix the reported error. The agent retries by itself", "guide/operate/workers.md#autoscaling", MACHINES],
+  "unfinished-shutdown":  ["problem", "is still running after draining for a shutdown", RESUME, "guide/operate/workers.md#rebooting-a-worker", WORKER],
+  "hidden-machines":      ["problem", "is hiding the machines of unreachable workers", WORKERS, "guide/operate/workers.md#removing-a-worker", MACHINES],
+  "abandoned-rows":       ["warning", "has rows of workers that no longer exist", WORKERS, "guide/operate/workers.md#removing-a-worker", MACHINES],
+  "wrong-clock":          ["problem", "has a wrong clock", CLOCK, "guide/reference/guarantees.md",
+                           "Traffic is usually not affected, but this host's writes may be delayed or rejected"],
+  "future-stamps":        ["problem", "has writes with future timestamps", CLOCK, "guide/operate/checkpoints.md#stamps-from-the-future",
+                           "Other agents hold back those writes, so their endpoint lists may be outdated"],
+  "shut-out":             ["problem", "is locked out of its cluster", "Stop the host, or give it a new certificate", "guide/operate/revoke.md",
+                           "This agent's data is outdated, and its machines may receive no traffic"],
+  "unconfirmed-clock":    ["warning", "has a clock that has jumped", CLOCK, "guide/reference/guarantees.md", NONE],
+  "overloaded-host":      ["warning", "is overloaded", "Give the agent more CPU time", "guide/operate/sizing.md#hosts",
+                           "Traffic takes longer to move away from a failed worker"],
+  drained:                ["note",    "is drained", "See what is drained with `patina workers list CLUSTER`", "guide/operate/workers.md#rebooting-a-worker",
+                           "Drained machines receive no traffic"],
 } as const satisfies Record<string, Kind>;
 
 /** Of the metrics, only `patina_conditions` has these. */
 // prettier-ignore
 const OTHERS = {
-  "down-apps":           ["warning", "is down", "List them with `patina apps list --health down`", "guide/operate/troubleshooting.md#an-app-has-no-endpoints"],
-  "degraded-apps":       ["warning", "is served only by other regions", HURT, "guide/operate/troubleshooting.md#an-app-has-no-endpoints"],
-  "hurt-apps":           ["warning", "has no passing machine", "Run `patina apps explain APP`", "guide/operate/troubleshooting.md#an-app-has-no-endpoints"],
-  "uncounted-apps":      ["note",    "has not counted all its apps", "Ask again in a minute", "guide/operate/monitoring.md#the-health-of-apps"],
-  "damaged-history":     ["warning", "has lost its history", "Ask another agent about earlier changes, and check this host's disk", "guide/use/history.md#crashes-and-damage"],
-  "expired-lease":       ["problem", "has a scheduler whose lease has expired", "Start your scheduler, or delete its rows", "guide/use/leases.md#when-a-lease-has-expired"],
-  "waiting-agents":      ["problem", "has agents that wait for the store", DOCTOR, "runbooks/damaged-checkpoint.md"],
-  "conflicting-schema":  ["problem", "has schema files that conflict with its data", "Print the schema in use with `patina schema show CLUSTER --sql`", "guide/use/schema.md#schema-files"],
-  "lost-routers":        ["problem", "does not answer", "Start the routers", "runbooks/lost-global-tier.md"],
-  "pending-restore":     ["problem", "has a pending restore", "Wait a minute, and run `patina status` again", "guide/operate/events.md#destructive-commands"],
-  "unstarted-restore":   ["warning", "has a restore that no agent has begun", "Start its agents", "runbooks/lost-region.md"],
-  "silent-agent":        ["problem", "does not answer", `${IF_GONE} \`patina workers remove NAME CLUSTER --dry-run\``, "runbooks/lost-node.md"],
-  "unready-agent":       ["problem", "is not ready", MEMBERS, "guide/operate/troubleshooting.md#an-agent-does-not-start-or-is-not-ready"],
-  "expired-certificate": ["problem", "has an expired certificate", "Run `patina fleet renew`", "guide/operate/keys.md#expired-certificates"],
-  "unknown-authority":   ["problem", "has a certificate of an unknown authority", "Check PATINA_IDENTITY or PATINA_CA", "guide/operate/security.md#who-may-call-the-api"],
-  "refusing-agent":      ["problem", "refuses your credential", "Compare its clock and its authorities with yours", "guide/operate/security.md#who-may-call-the-api"],
-  "revoked-agent":       ["problem", "runs after its revocation", "Stop its agent", "guide/operate/revoke.md"],
-  "unheard-member":      ["problem", "is awaited, and has not been heard", WORKERS, "guide/operate/workers.md#removing-a-worker"],
-  "unconfirmed-worker":  ["problem", "cannot confirm a worker", "Check the avoided worker's network and load", "guide/operate/workers.md#unconfirmed-workers"],
-  "isolated-worker":     ["problem", "is cut off from its region", "Open the gossip port for UDP and TCP, and check the host's network", "guide/operate/workers.md#a-worker-that-is-cut-off-from-its-region"],
-  "divided-cluster":     ["problem", "is divided", MEMBERS, "guide/operate/sizing.md#ports"],
-  "differing-copies":    ["problem", "has other rows than a peer", "Find the odd copy with `patina verify CLUSTER`", "guide/use/data.md#checking-and-repairing-copies"],
-  "silent-region":       ["problem", "sends no heartbeats", "Check that its agents run, and that they reach global.apis", "runbooks/lost-region.md"],
-  "unstarted-region":    ["warning", "has not reported yet", "Start its first agent", "guide/operate/regions.md#adding-a-region"],
-  "routers-in-one-region": ["warning", "runs in one region only", "Add a router in another region", "guide/operate/monitoring.md#routers-in-one-region"],
-  "overwriting-store":   ["problem", "has a store that ignores conditional writes", "Add create_only=0 to the store's URL", "guide/operate/store.md#if-the-store-ignores-conditional-writes"],
-  "refused-checkpoint":  ["warning", "has failed to take a checkpoint", DOCTOR, "guide/operate/store.md#when-the-store-fails"],
-  "waiting-changes":     ["warning", "has changes without a backup", `${DOCTOR}, and check checkpoint.schedule`, "guide/operate/store.md#when-the-store-fails"],
-  "old-checkpoint":      ["warning", "has no recent checkpoint", DOCTOR, "guide/operate/checkpoints.md#when-checkpoints-are-taken-and-deleted"],
-  "unread-store":        ["warning", "has a store that this host cannot read", "Read its agents' logs", "guide/operate/checkpoints.md#starting-without-the-store"],
-  "unchecked-cluster":   ["warning", "refuses your credential", "Use a credential that may read it", "guide/operate/security.md#who-may-call-the-api"],
-  "unreached-agents":    ["warning", "has agents out of reach", "For a direct view, run `patina status` with a credential inside the fleet's network", "guide/operate/install.md"],
-  "partial-view":        ["note", "was not asked", "Ask a router with --addr, or declare a single region standalone", "guide/operate/monitoring.md#without-routers"],
-  "old-release":         ["warning", "runs an unsupported release", "Upgrade Patina on that host, and restart its agent", "guide/operate/upgrading.md#from-an-older-release"],
-  unnamed:               ["warning", "reports a fault", "Follow the agent's own words", "guide/operate/monitoring.md#findings"],
+  "down-apps":           ["warning", "is down", "List them with `patina apps list --health down`", "guide/operate/troubleshooting.md#an-app-has-no-endpoints",
+                          "Requests to these apps are likely to fail"],
+  "degraded-apps":       ["warning", "is served only by other regions", UNHEALTHY, "guide/operate/troubleshooting.md#an-app-has-no-endpoints",
+                          "Their traffic goes to other regions, which may be slower"],
+  "hurt-apps":           ["warning", "has no healthy machine", UNHEALTHY, "guide/operate/troubleshooting.md#an-app-has-no-endpoints", REGIONAL],
+  "emptied-apps":        ["note",    "lost its last endpoint", "See what changed with `patina timeline`", "guide/operate/troubleshooting.md#an-app-has-no-endpoints",
+                          "Requests to an app without endpoints fail. If you scaled it to zero on purpose, no action is needed"],
+  "uncounted-apps":      ["note",    "has not finished checking its apps", "Run `patina status` again in a minute", "guide/operate/monitoring.md#the-health-of-apps", UNKNOWN],
+  "damaged-history":     ["warning", "has lost its history", "Ask another agent about earlier changes, and check this host's disk", "guide/use/history.md#crashes-and-damage", NONE],
+  "expired-lease":       ["problem", "has a scheduler whose lease has expired", "Start your scheduler, or delete its rows", "guide/use/leases.md#when-a-lease-has-expired",
+                          "The scheduler's machines receive traffic only if their app has no healthy machine"],
+  "waiting-agents":      ["problem", "has agents that are waiting for the checkpoint store", DOCTOR, "runbooks/damaged-checkpoint.md",
+                          "Those agents answer no lookups until they have restored their data"],
+  "conflicting-schema":  ["problem", "has schema files that conflict with its data", "Print the schema in use with `patina schema show CLUSTER --sql`", "guide/use/schema.md#schema-files",
+                          "Traffic is not affected, because the agent keeps the schema in use"],
+  "lost-routers":        ["problem", "does not answer", "Start the routers, or check the network path to them", "runbooks/lost-global-tier.md", NO_ROUTERS],
+  "pending-restore":     ["problem", "has a pending restore", "Wait a minute, and run `patina status` again", "guide/operate/events.md#destructive-commands",
+                          "The agents will restart, and endpoint lists will revert to the checkpoint"],
+  "unstarted-restore":   ["warning", "has a restore that no agent has started", "Start its agents", "runbooks/lost-region.md",
+                          "The cluster answers no lookups until its agents start"],
+  "silent-agent":        ["problem", "does not answer", `${IF_GONE} \`patina workers remove NAME CLUSTER --dry-run\``, "runbooks/lost-node.md",
+                          "Its machines receive traffic only if their app has no healthy machine"],
+  "unready-agent":       ["problem", "is not ready", MEMBERS, "guide/operate/troubleshooting.md#an-agent-does-not-start-or-is-not-ready",
+                          "Lookups at this agent may fail or be outdated"],
+  "expired-certificate": ["problem", "has an expired certificate", RENEW, "guide/operate/keys.md#expired-certificates",
+                          "Clients and peers cannot connect to this agent, so its machines may lose their traffic"],
+  "unknown-authority":   ["problem", "has a certificate from an unknown CA", "Check PATINA_IDENTITY or PATINA_CA", "guide/operate/security.md#who-may-call-the-api", UNKNOWN],
+  "refusing-agent":      ["problem", "rejects your credential", "Compare its clock and its trusted CAs with yours", "guide/operate/security.md#who-may-call-the-api",
+                          "The agent may be rejecting other clients too"],
+  "revoked-agent":       ["problem", "is still running after being revoked", "Stop its agent", "guide/operate/revoke.md",
+                          "Clients that still use this agent get outdated endpoint lists"],
+  "unheard-member":      ["problem", "is a member that no agent has heard from", MEMBERS, "guide/operate/workers.md#removing-a-worker",
+                          "Its machines may receive no traffic"],
+  "unconfirmed-worker":  ["problem", "cannot confirm that a worker's data is current", "Check that worker's network and load", "guide/operate/workers.md#unconfirmed-workers",
+                          "Traffic avoids that worker where an app has enough other machines"],
+  "isolated-worker":     ["problem", "is cut off from its region", "Open the gossip port for UDP and TCP, and check the host's network", "guide/operate/workers.md#a-worker-that-is-cut-off-from-its-region",
+                          "Its machines may lose their traffic, and its lookups depend on a router"],
+  "divided-cluster":     ["problem", "has a network partition", MEMBERS, "guide/operate/sizing.md#ports", PARTITION],
+  "differing-copies":    ["problem", "has different rows than a peer", "Find the replica that differs with `patina verify CLUSTER`", "guide/use/data.md#checking-and-repairing-copies",
+                          "Agents may return different endpoints for the same app"],
+  "silent-region":       ["problem", "is not sending heartbeats", "Check that its agents are running, and that they can reach global.apis", "runbooks/lost-region.md",
+                          "Other regions may not find apps that are new in this region"],
+  "unstarted-region":    ["warning", "has not reported yet", "Start its first agent", "guide/operate/regions.md#adding-a-region", NONE],
+  "routers-in-one-region": ["warning", "runs in one region only", "Add a router in another region", "guide/operate/monitoring.md#routers-in-one-region", NONE],
+  "overwriting-store":   ["problem", "has a store that ignores conditional writes", "Add create_only=0 to the store's URL", "guide/operate/store.md#if-the-store-ignores-conditional-writes",
+                          "Traffic is not affected, but restore commands refuse this store"],
+  "refused-checkpoint":  ["warning", "failed to write a checkpoint", DOCTOR, "guide/operate/store.md#when-the-store-fails", BACKUP],
+  "waiting-changes":     ["warning", "has changes that are not backed up", `${DOCTOR}, and check checkpoint.schedule`, "guide/operate/store.md#when-the-store-fails", BACKUP],
+  "old-checkpoint":      ["warning", "has no recent checkpoint", DOCTOR, "guide/operate/checkpoints.md#when-checkpoints-are-taken-and-deleted", BACKUP],
+  "unread-store":        ["warning", "has a store that this host cannot read", DOCTOR, "guide/operate/checkpoints.md#starting-without-the-store", UNKNOWN],
+  "unchecked-cluster":   ["warning", "rejects your credential", "Use a credential with read permission for that cluster", "guide/operate/security.md#who-may-call-the-api", UNKNOWN],
+  "unreached-agents":    ["warning", "has agents that this command cannot reach", "For a direct view, run `patina status` with a credential inside the fleet's network", "guide/operate/install.md", UNKNOWN],
+  "partial-view":        ["note", "was not checked", "Ask a router with --addr, or declare a single region standalone", "guide/operate/monitoring.md#without-routers", UNKNOWN],
+  "old-release":         ["warning", "runs an unsupported release", "Upgrade Patina on that host, and restart its agent", "guide/operate/upgrading.md#from-an-older-release",
+                          "Traffic may be affected, because that release is not supported beside this one"],
+  unnamed:               ["warning", "reports a fault", "Follow the advice in the agent's message", "guide/operate/monitoring.md#findings",
+                          "The effect on traffic is unknown"],
 } as const satisfies Record<string, Kind>;
 
 export type FindingName = keyof typeof ALERTED | keyof typeof OTHERS;

@@ -7,7 +7,14 @@ import { NEWER, strings } from "./values.js";
 export const severity = named("Severity", () => z.enum(SEVERITIES).describe("A problem makes `patina status` fail."));
 
 export const reportedFinding = named("Finding", () =>
-  z.object({ name: z.string(), severity: severity(), text: z.string(), remedy: z.string(), runbook: z.string() }),
+  z.object({
+    name: z.string(),
+    severity: severity(),
+    text: z.string(),
+    impact: z.string().optional().describe(`Whether traffic is affected. ${NEWER}`),
+    remedy: z.string(),
+    runbook: z.string(),
+  }),
 );
 
 export const waitingMs = lazy(() =>

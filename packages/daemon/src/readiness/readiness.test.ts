@@ -3,12 +3,18 @@ import { AppError } from "@patina/base";
 import { expect, test } from "vitest";
 import { readinessOf } from "./readiness.js";
 
+const owners = { self: { worker: "iad-1" } };
 let setup: Parameters<typeof readinessOf>[3] = { found: new Map() };
 
 function readiness(hasSynced: boolean, unadopted?: Error, doubled?: AppError): unknown {
   const agent = { hasSynced } as Parameters<typeof readinessOf>[0]["agent"];
   const schemas = { unadopted } as Parameters<typeof readinessOf>[1]["schemas"];
-  return readinessOf({ agent, doubled }, { cluster: { name: "iad" }, schemas }, hasSynced ? [] : ["it lags"], setup);
+  return readinessOf(
+    { agent, doubled },
+    { cluster: { name: "iad" }, owners, schemas },
+    hasSynced ? [] : ["it lags"],
+    setup,
+  );
 }
 
 test("an agent is ready without reasons against it, and lists all of them otherwise", () => {
@@ -44,7 +50,8 @@ test("faults of the setup are warnings, and leave the agent ready", () => {
         name: "silent-seeds",
         severity: "warning",
         text: "no answer from these seeds",
-        remedy: "Check gossip.seeds and their port",
+        impact: "Traffic is not affected as long as the agent reaches the rest of its cluster",
+        remedy: "Check gossip.seeds, and that the gossip port is open",
         runbook: "ops/guide/operate/sizing.md#ports",
       },
     ],
@@ -53,7 +60,7 @@ test("faults of the setup are warnings, and leave the agent ready", () => {
 
 test("a change in quarantine is a problem for `patina status`, and leaves the agent ready", () => {
   const driver = { agent: { hasSynced: true }, doubled: undefined } as Parameters<typeof readinessOf>[0];
-  const store = { cluster: { name: "iad" }, schemas: { unadopted: undefined } };
+  const store = { cluster: { name: "iad" }, owners, schemas: { unadopted: undefined } };
   const named = ["2 changes"];
   expect(readinessOf(driver, store, [], { found: new Map([["quarantined-changes", "2 changes"]]) })).toMatchObject({
     ready: true,

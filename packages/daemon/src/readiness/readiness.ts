@@ -1,7 +1,7 @@
 /** Computes the answer of `/readyz`: whether this agent may be queried, and why not. */
 import type { Readiness } from "@patina/api";
 import type { AppError } from "@patina/base";
-import { KINDS, remedyIn } from "@patina/health";
+import { adviceOf, severityOf } from "@patina/health";
 import type { SqliteStore } from "@patina/store";
 import type { AgentDriver } from "../agent-driver.js";
 import type { ReportedFindings } from "../findings/reported-findings.js";
@@ -11,7 +11,11 @@ const JOINING =
 
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,
-  store: { readonly cluster: { readonly name: string }; readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> },
+  store: {
+    readonly cluster: { readonly name: string };
+    readonly owners: { readonly self: { readonly worker: string } };
+    readonly schemas: Pick<SqliteStore["schemas"], "unadopted">;
+  },
   otherReasons: readonly string[],
   reported: Pick<ReportedFindings, "found">,
   revoked?: AppError,
@@ -34,8 +38,7 @@ export function readinessOf(
   const reasons = [...expired, ...unsynced, ...joining, ...behind, ...otherReasons];
   const isUnconfirmed = driver.agent.isUnconfirmed;
   const findings = [...reported.found].map(([name, text]) => {
-    const [severity, , remedy, runbook] = KINDS[name];
-    return { name, severity, text, remedy: remedyIn(store.cluster.name, remedy), runbook: `ops/${runbook}` };
+    return { name, severity: severityOf(name), text, ...adviceOf(name, store.cluster.name, store.owners.self.worker) };
   });
   const warnings = findings.map(({ text }) => text);
   const problems = findings.flatMap(({ severity, text }) => (severity === "problem" ? text : []));

@@ -208,6 +208,19 @@ groups:
           summary: "An agent has a warning: {{ $labels.fault }}."
           description: Run `patina status` for the details and the remedy. ops/guide/operate/monitoring.md#findings lists all findings.
 
+      # Every router reports the same count, so `max` makes one alert of them. An app whose machines were stopped or deleted does not
+      # count, because that may be an intended scale to zero.
+      - alert: PatinaAppDown
+        expr: max without (instance) (patina_down_apps) > 0
+        for: 1m
+        labels:
+          severity: page
+        annotations:
+          summary: "Apps without a healthy machine in any region: {{ $value }}."
+          description: >-
+            Their machines are drained, unreachable or failing their health checks. Run `patina status` to see the apps, the cause and
+            the remedy.
+
       # A scale-down to zero, a drain and maintenance do not count.
       - alert: PatinaAppFails
         expr: patina_failing_apps > 0

@@ -37,6 +37,7 @@ const FAULTS: Readonly<Record<string, readonly [string, string, string]>> = {
   PatinaCutOff: ["patina_peers_reachable{}", "2+0", "0+0"],
   PatinaProblem: ['patina_findings{fault="salvaged-rows",level="problem"}', "0+0", "1+0"],
   PatinaSetupFault: ['patina_findings{fault="silent-seeds",level="warning"}', "0+0", "1+0"],
+  PatinaAppDown: ["patina_down_apps{}", "0 1 0+0", "1+0"],
   PatinaAppFails: ["patina_failing_apps{}", "0 1 0+0", "1+0"],
   PatinaOpenApi: ['patina_setup_faults{fault="open-api"}', "0+0", "1+0"],
   PatinaMemberDoubled: ["patina_doubled{}", "0+0", "1+0"],

@@ -142,9 +142,9 @@ export class PatinaClient {
     return (await this.#call(API.putObjects, options)) as LoadResult;
   }
 
-  async history(app: string, query: Readonly<Record<string, string>>): Promise<History> {
+  async history(app: string, query: Readonly<Record<string, string>>, timeoutMs = this.#timeoutMs): Promise<History> {
     const changes: HistoryChange[] = [];
-    for await (const line of this.events(urlOf(API.getHistory, { path: { app }, query }))) {
+    for await (const line of this.events(urlOf(API.getHistory, { path: { app }, query }), { timeoutMs })) {
       if ("end" in line) return { changes, ...(line["end"] as HistoryEnd) };
       changes.push(line as unknown as HistoryChange);
     }

@@ -26,4 +26,4 @@ export { REWRITE_ROWS_MAX } from "./routes/recovery.js";
 export { PUBLISHED_ROWS_MAX, sentStamp } from "./routes/tiers.js";
 export { TIMELINE_PAGE } from "./routes/timeline.js";
 export { DRAIN_WAIT_MS_MAX, MOVED_TABLE } from "./routes/workers.js";
-export { HEALTH_PAGE_MAX, HURT_APPS_MAX } from "./routes/health.js";
+export { EMPTIED_APPS_MAX, HEALTH_FILTERS, HEALTH_PAGE_MAX, HURT_APPS_MAX } from "./routes/health.js";

@@ -23,10 +23,10 @@ export function isAllFailing({ passing, failing }: AppHealth): boolean {
   return passing === 0 && failing > 0;
 }
 
-/** As causes of a whole app's trouble in one region. An unconfirmed worker is none, since its machines yield only to passing ones. */
-export const CAUSE_TEXTS: Readonly<Record<Exclude<Cause, "unconfirmed">, string>> = {
+/** As causes of an app's trouble in one region. */
+export const CAUSE_TEXTS: Readonly<Record<Cause, string>> = {
   "region-drained": "the region is drained",
-  "region-lost": "the routers do not hear the region",
+  "region-lost": "the routers cannot reach the region",
   removed: "the worker was removed",
   drained: "the worker is drained",
   "shut-down": "the worker has shut down",
@@ -34,8 +34,9 @@ export const CAUSE_TEXTS: Readonly<Record<Exclude<Cause, "unconfirmed">, string>
   left: "the worker's agent is stopped",
   renamed: "the worker has another name now",
   "former-host": "the machines came from a former host",
-  "worker-down": "the worker is silent",
+  "worker-down": "the worker is unreachable",
   "registrar-down": "the lease of a registrar or scheduler has expired",
-  "failed-check": "checks fail",
+  unconfirmed: "the worker's changes cannot be confirmed",
+  "failed-check": "health checks are failing",
   "invalid-address": "the address is invalid",
 };

@@ -49,3 +49,21 @@ export function changeBetween(from: MachineState | null, to: MachineState | null
   if (to === null) return "removed";
   return from?.state === to.state ? "moved" : to.state || "added";
 }
+
+/** The change in words for people. The JSON says `moved` for a new address, but that is also what `patina move` does to a machine. */
+export function changeText({ from, to }: Pick<HistoryChange, "from" | "to">): string {
+  if (to === null) return "deleted";
+  if (from?.state !== to.state) return changeBetween(from, to);
+  return from.address === to.address ? "worker changed" : "address changed";
+}
+
+/** Joins the histories of several regions, and keeps the newest `limit` changes. */
+export function mergeHistories(parts: readonly History[], limit: number): History {
+  const changes = parts.flatMap((part) => part.changes).sort((a, b) => (a.at > b.at ? -1 : Number(a.at < b.at)));
+  return {
+    changes: changes.slice(0, limit),
+    regions: parts.flatMap((part) => part.regions),
+    missing: parts.flatMap((part) => part.missing),
+    more: changes.length > limit || parts.some(({ more }) => more),
+  };
+}

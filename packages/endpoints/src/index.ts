@@ -40,6 +40,8 @@ export {
 } from "./judge.js";
 export {
   changeBetween,
+  changeText,
+  mergeHistories,
   type History,
   type HistoryChange,
   type HistoryCoverage,
@@ -47,6 +49,16 @@ export {
   type MachineState,
   type PastMachines,
 } from "./history.js";
+export {
+  type ChangedMachines,
+  countEffect,
+  DEPLOY_PAUSE_MS,
+  effectOnEndpoint,
+  isEndpoint,
+  lastDisruption,
+  NONE_CHANGED,
+  startedStateOf,
+} from "./endpoint-changes.js";
 export {
   FAILING_TAG,
   hasFailingTag,

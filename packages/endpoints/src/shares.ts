@@ -36,15 +36,15 @@ export type ShareReason =
   | "none-passes";
 
 export const SHARE_TEXTS: Readonly<Record<ShareReason, string>> = {
-  nearest: "it is the nearest region with a passing machine",
-  spill: "less than half of a nearer region passes",
-  "for-lost": "it takes a part of a lost region's traffic",
-  "last-resort": "no live region has a passing machine",
-  "not-needed": "nearer regions have enough passing machines",
-  lost: "it is lost",
+  nearest: "it is the nearest region with a healthy machine",
+  spill: "fewer than half of a nearer region's machines are healthy",
+  "for-lost": "it takes over some traffic from an unreachable region",
+  "last-resort": "no machine is confirmed healthy, so the last known ones are used",
+  "not-needed": "nearer regions have enough healthy machines",
+  lost: "it is unreachable",
   returning: "it has been back for less than a minute",
-  unheard: "its machines are only known from earlier",
-  "none-passes": "none of its machines passes",
+  unheard: "only its last known machines are available",
+  "none-passes": "none of its machines is healthy",
 };
 
 export interface RegionShare {

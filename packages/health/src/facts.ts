@@ -1,4 +1,5 @@
 /** What an observer has seen of a fleet. The command, a router and an agent see different parts, and none of them judges what it sees. */
+import type { ChangedMachines } from "@patina/endpoints";
 import type { Severity } from "./kinds.js";
 
 export const GLOBAL = "global";
@@ -53,7 +54,27 @@ export interface Apps {
   readonly causes: readonly { readonly region: string; readonly cause: string; readonly apps: number }[];
 }
 
+/** An app whose last endpoint was recently deleted or stopped. */
+export interface EmptiedApp extends ChangedMachines {
+  readonly app: string;
+  readonly agoMs: number;
+  /** A caller is known to have asked for the app recently. */
+  readonly inDemand: boolean;
+}
+
+export interface EmptiedApps {
+  readonly count: number;
+  /** The few most urgent ones. */
+  readonly first: readonly EmptiedApp[];
+  /** False if a region has had more such apps or changes than it reports. */
+  readonly isWhole: boolean;
+  /** Regions whose history could not be read. */
+  readonly unchecked: readonly { readonly region: string; readonly reason: string }[];
+}
+
 export interface HurtApps {
+  /** Missing from routers of 0.4.0. */
+  readonly emptied?: EmptiedApps;
   /** No region has a passing machine of these. */
   readonly down: Apps;
   /** One region has none, and another one serves them. */
@@ -75,6 +96,7 @@ export interface ClusterFacts {
   readonly backup?: Backup | undefined;
   /** What a region knows of its own apps, for an observer without a router. */
   readonly hurt?: (Apps & { readonly isWhole: boolean }) | undefined;
+  readonly emptied?: EmptiedApps | undefined;
   /** The note that agents without data have left in the store. */
   readonly waiting?: string | undefined;
   readonly pendingRestore?: Restore | undefined;

@@ -6,11 +6,28 @@
 export { APP_STATES, type AppPlace, type AppState, appStateOf, AppTally, tallyOf } from "./app-states.js";
 export { isOfBackup } from "./causes.js";
 export { pendingText } from "./conditions.js";
-export { type AgentFacts, type ClusterFacts, type FleetFacts, GLOBAL, type HurtApps } from "./facts.js";
+export {
+  byUrgency,
+  changedText,
+  EMPTIED_SHOWN_MS,
+  explainCommand,
+  joinEmptied,
+  summariseEmptied,
+  uncheckedText,
+} from "./emptied.js";
+export {
+  type AgentFacts,
+  type ClusterFacts,
+  type EmptiedApp,
+  type EmptiedApps,
+  type FleetFacts,
+  GLOBAL,
+  type HurtApps,
+} from "./facts.js";
 export { adviceOf, APPS, type Finding, nextStepOf, remedyIn, shellWord, withEffects, workerOf } from "./finding.js";
 export { causeText, judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
 export { isSupported } from "./releases.js";
 export { factsOfFleet, factsOfRegion, factsOfReport, reportedIn } from "./reports.js";
 export { routerHostsAmong } from "./router-placement.js";
-export { ago, backlogText, count, duration, number, someOf } from "./words.js";
+export { ago, backlogText, count, duration, number, someOf, whoText } from "./words.js";

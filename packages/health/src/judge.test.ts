@@ -56,7 +56,7 @@ test("the hurt apps come first, and say `at least` while a region is uncounted",
   expect(judged([])).toMatchObject([
     {
       severity: "warning",
-      text: "7 apps are down: a, b, c, d, e, and 2 more (in iad, the worker is silent; in iad, the worker is drained)",
+      text: "7 apps are down: a, b, c, d, e, and 2 more (in iad, the worker is unreachable; in iad, the worker is drained)",
     },
     { severity: "problem", title: "w in iad does not answer" },
   ]);

@@ -1,7 +1,8 @@
 /** The one judge of a fleet's health. `patina status`, the web page and `patina_conditions` show its result, and have no rules of their own. */
-import { CAUSE_TEXTS } from "@patina/endpoints";
+import { type Cause, CAUSE_TEXTS } from "@patina/endpoints";
 import { byCause, rankOf } from "./causes.js";
 import { conditionsOf } from "./conditions.js";
+import { explainCommand, ofEmptied } from "./emptied.js";
 import { type Apps, type ClusterFacts, type FleetFacts, GLOBAL, type HurtApps } from "./facts.js";
 import { agreeing, APPS, type Finding, findingOf } from "./finding.js";
 import { type FindingName, kindOf, KINDS } from "./kinds.js";
@@ -9,25 +10,31 @@ import { ofRouterPlacement } from "./router-placement.js";
 import { count, someOf } from "./words.js";
 
 const CAUSES_NAMED_MAX = 3;
+/** With these causes, Patina cannot tell whether the machines are running. */
+const FAILING_OPEN: readonly string[] = ["worker-down", "registrar-down", "region-lost"] satisfies Cause[];
 const ORDER = new Map(Object.keys(KINDS).map((name, at) => [name, at]));
 
-/** The hurt apps come first. Then follow their possible causes, the most severe first, each with its other effects. */
+/** The affected apps come first. Then follow their possible causes, the most severe first, each with its other effects. */
 export function judgeFleet({ clusters, hurt }: FleetFacts): Finding[] {
   const ofRegions = clusters.flatMap((it) =>
     it.hurt ? ofApps("hurt-apps", it.cluster, it.hurt, it.hurt.isWhole) : [],
   );
   const apps = hurt === undefined ? ofRegions : ofFleet(hurt, clusters);
+  const emptied = [...ofEmptied(GLOBAL, hurt?.emptied), ...clusters.flatMap((it) => ofEmptied(it.cluster, it.emptied))];
   const uncounted = clusters.flatMap(({ cluster, hurt: own }) => {
     if (!(hurt?.uncounted.includes(cluster) ?? own?.isWhole === false)) return [];
-    const detail = "More apps may be hurt there";
+    const detail = "More apps may be unhealthy there";
     return findingOf("uncounted-apps", cluster, {
       detail,
-      text: `${cluster} has not counted all its apps, so more may be hurt`,
+      text: `${cluster} has not counted all its apps, so more of them may be unhealthy`,
     });
   });
   const names = clusters.map(({ cluster }) => cluster);
   const causes = byCause([...clusters.flatMap(conditionsOf), ...uncounted, ...ofRouterPlacement(clusters)], names);
-  return [...apps, ...causes.sort((a, b) => rankOf(a) - rankOf(b) || placeOf(a) - placeOf(b))];
+  causes.sort((a, b) => rankOf(a) - rankOf(b) || placeOf(a) - placeOf(b));
+  // A platform that scales apps to zero always has emptied apps, so they must not push a problem off the first screen.
+  const problems = causes.filter(({ severity }) => severity === "problem");
+  return [...apps, ...problems, ...emptied, ...causes.slice(problems.length)];
 }
 
 /** A lost region explains more than any single agent. */
@@ -63,7 +70,20 @@ function ofApps(
   const causes = apps.causes.slice(0, CAUSES_NAMED_MAX).map(({ region, cause }) => `in ${region}, ${causeText(cause)}`);
   const detail = `${someOf(apps.names, apps.count)} (${causes.join("; ")})`;
   const [title, text] = isWhole ? [what, `${what}: ${detail}`] : [`At least ${what}`, `at least ${what}: ${detail}`];
-  return [{ ...findingOf(name, cluster, { count: apps.count, title, detail, text }), subject: APPS }];
+  const list = `patina apps list --health ${name === "down-apps" ? "down" : "unhealthy"}`;
+  const others = cluster === GLOBAL && apps.count > apps.names.length ? `. To see the others, run \`${list}\`` : "";
+  const remedy = `For details, run \`${explainCommand(apps.names[0] ?? "")}\`${others}`;
+  const particulars = { count: apps.count, apps: apps.names, title, detail, text, remedy };
+  const impact = name === "down-apps" ? impactOfDown(apps) : undefined;
+  return [{ ...findingOf(name, cluster, { ...particulars, ...(impact !== undefined && { impact }) }), subject: APPS }];
+}
+
+/** An app is counted under one of its machines' causes, so its other machines may be unreachable, and still be returned. */
+function impactOfDown({ causes }: Apps): string | undefined {
+  const failsOpen = causes.map(({ cause }) => FAILING_OPEN.includes(cause));
+  if (failsOpen.every(Boolean))
+    return "Traffic may be affected: lookups return the last known endpoints, which may still be running";
+  return failsOpen.includes(true) ? undefined : "Traffic is affected: lookups return no healthy endpoints";
 }
 
 /** A region of a later release may know further causes. */

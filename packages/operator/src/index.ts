@@ -2,7 +2,7 @@
  * A running fleet as its operator reaches it: its agents, the caller's credentials, comparisons of copies, and moves. It works
  * through the agents' API, and must not need the files of a host.
  */
-export { answeringFor, findFleetAgent, knowingAll } from "./answering.js";
+export { type Answering, answeringFor, findFleetAgent, knowingAll } from "./answering.js";
 export { authoritiesOfCaller, callerName, certificateFor, learnApi, useCaller, useOnlySockets } from "./caller.js";
 export {
   type AgentDigest,

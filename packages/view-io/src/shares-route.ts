@@ -9,7 +9,7 @@ import { listQuery } from "./list-question.js";
 import { settled } from "./settled.js";
 
 const NAMED_MAX = 100;
-const NONE_TAGGED = "none of its passing machines has this tag";
+const NONE_TAGGED = "none of its healthy machines has this tag";
 
 export function addSharesRoute(
   app: Hono,

@@ -67,6 +67,11 @@ export class View {
     return this.#options.source.isKnown(app);
   }
 
+  /** Whether a caller watches the app, or has asked for it recently. */
+  isFollowed(app: string): boolean {
+    return this.#needOf(app) !== undefined;
+  }
+
   /** Takes an app that the source follows already. Throws like `peek`. */
   adopt(app: string, need: Need): void {
     this.#entryOf(app, need);

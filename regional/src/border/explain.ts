@@ -1,7 +1,21 @@
 /** What this agent knows about an app, and how reliable that is, for `patina apps explain`. */
 import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { demotedRows, type EndpointRules, machineIdOf, REASON_TEXTS, whyOut } from "@patina/endpoints";
+import {
+  demotedRows,
+  type EndpointRules,
+  formatAddress,
+  isSchedulerLease,
+  type ListedMachine,
+  listMachines,
+  machineIdOf,
+  NO_WORKER,
+  REASON_TEXTS,
+  rowPrefix,
+  startedStateOf,
+  troubleOf,
+  whyOut,
+} from "@patina/endpoints";
 import type { BorderDriver } from "./border-driver.js";
 import type { Detail } from "../machines/detail.js";
 import { machinesOf } from "../machines/machines.js";
@@ -30,11 +44,18 @@ export function explainApp(
   const { machines, leftOut, ...about } = machinesOf(store, vouching, app, { limit: EXAMINED_MAX });
   const told = { ...about, region, instances: machines };
   const demoted = demotedRows(told, endpointRules);
+  const listed = new Map(listMachines([told], endpointRules).map((it) => [it.row, it]));
   const out = machines.flatMap((row) => {
     if (row["state"] === "destroyed") return [];
     const why = demoted.has(row) ? REASON_TEXTS.unconfirmed : whyOut(told, row, endpointRules);
-    return why === undefined ? [] : [{ id: machineIdOf(row, endpointRules), why }];
+    return why === undefined ? [] : [{ row, why }];
   });
+  const named = out.slice(0, NAMED_MAX).map(({ row, why }) => {
+    const cause = demoted.has(row) ? "unconfirmed" : troubleOf(told, row, endpointRules);
+    const { worker, host, port } = listed.get(row) ?? {};
+    return { id: machineIdOf(row, endpointRules), why, cause, worker, address: host && formatAddress(host, port) };
+  });
+  const [appColumn, ...otherColumns] = new Set(store.apps.tables().map((table) => store.apps.column(table)));
   let gaps = 0;
   for (const holding of store.holdings().values()) gaps += holding.gaps.size;
   return {
@@ -44,7 +65,10 @@ export function explainApp(
     class: detail.classOf(app) ?? null,
     machines: machines.length + leftOut,
     not_passing: out.length,
-    not_passing_machines: out.slice(0, NAMED_MAX),
+    not_passing_machines: named,
+    leases: leasesOf([...listed.values()], vouching),
+    app_column: otherColumns.length === 0 ? appColumn : undefined,
+    started_state: startedStateOf(endpointRules) ?? null,
     high_water: String(detail.highWater(app)),
     advertised: border.advertised(app) ?? null,
     ...(problem === undefined ? {} : { problem }),
@@ -57,4 +81,17 @@ export function explainApp(
     quarantine_reasons: store.apps.quarantined(app),
     hlc: String(store.highWater()),
   };
+}
+
+/** The leases of these machines' workers. Pods have no worker, and their leases belong to their Kubernetes cluster. */
+function leasesOf(
+  machines: readonly ListedMachine[],
+  vouching: Vouching,
+): GivenAnswer<Api["explainInRegion"]>["leases"] {
+  return [...new Set(machines.map(({ worker }) => worker ?? NO_WORKER))].flatMap((worker) =>
+    vouching.registrarsOf(worker).map(({ source }) => {
+      const onWorker = isSchedulerLease(source) ? "scheduler" : "registrar";
+      return { prefix: rowPrefix(worker, source), holder: worker === NO_WORKER ? "kubernetes" : onWorker } as const;
+    }),
+  );
 }

@@ -14,6 +14,7 @@ import {
 import { shellWord } from "@patina/health";
 import { MEMBERS_TABLE_NAME } from "@patina/store";
 import type { HostAgent } from "../machines/host-agent.js";
+import { watchDrains } from "./drain-finding.js";
 import type { LifeCycle } from "./life-cycle.js";
 import type { Vouching } from "../machines/vouching.js";
 import { withMachines } from "./worker-rows.js";
@@ -40,7 +41,6 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
   const { worker: self } = store.owners.self;
   const startedMs = daemon.now().wallMs;
   const resume = `patina workers resume ${shellWord(self)}`;
-  const region = store.cluster.name;
   const [renamed, abandoned] = [new WithMachines(daemon, vouching), new WithMachines(daemon, vouching)];
   daemon.watchFinding(
     "silent-registrar",
@@ -89,12 +89,7 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
       ? undefined
       : `this worker drained itself for a shutdown, and still runs without traffic: ${resume}`;
   });
-  daemon.watchFinding("drained", () => {
-    const own = vouching.orderFor(self) === "drained" ? [`this worker is drained. To end that: ${resume}`] : [];
-    const isTold = vouching.isRegionDrained && lifeCycle.isInCharge;
-    const whole = isTold ? [`this region is drained. To end that: patina region resume --region ${region}`] : [];
-    return [...whole, ...own].join("; ") || undefined;
-  });
+  watchDrains(daemon, vouching, lifeCycle);
 }
 
 /** What each agent reports about the other hosts with its worker's name, and about its own rows. */

@@ -1,4 +1,4 @@
-/** How soon `patina status` and the page's first view answer while a tenth of 100,000 apps is down, and what they cost other answers. */
+/** How soon `patina status` and the page's first view answer while a tenth of 100,000 apps has scaled to zero or is down, and what they cost other answers. */
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "@patina/base";
 import { API } from "@patina/contract";
@@ -29,44 +29,65 @@ export const hurtAppsSuite: Suite = async ({ isQuick }) => {
     await until("the index has all apps", async () => (await router.metric("patina_map_apps")) === apps, WITHIN_MS);
     await fleet.untilEqual("iad", WITHIN_MS);
     await until("all apps are counted", async () => (await hurt()).uncounted.length === 0, WITHIN_MS);
+    await load(staying, apps / 10, apps / 5, "stopped");
+    await fleet.untilEqual("iad", WITHIN_MS);
+    const emptied = new RegExp(`${(apps / 10).toLocaleString("en-US")} apps lost their last endpoint`);
+    const scaledToZero = await firstScreens(fleet, emptied, `${apps / 10} of ${apps} apps scaled to zero`);
     await dying.kill();
     await until("the region notices", async () => (await staying.metric("patina_members", '"dead"')) === 1, WITHIN_MS);
     const counted = await timed(async () =>
       until("all are named", async () => (await hurt()).down.count === apps / 10, WITHIN_MS),
     );
     await until("all apps are counted", async () => (await hurt()).uncounted.length === 0, WITHIN_MS);
-    const api = withoutTls(router.api);
-    const firstView = async () =>
-      Promise.all(
-        ["overview", "overview/apps?limit=24"].map(async (path) => (await fetch(`${api}/v1/${path}`)).text()),
-      );
-    const [status, page]: [number[], number[]] = [[], []];
-    for (let round = 0; round < ROUNDS; round++) {
-      // The router shares a count for a second, and each round shall pay for its own.
-      await delay(1100);
-      const isRight = async (): Promise<boolean> =>
-        new RegExp(`apps are down[^]*iad +2 of 3 +${apps} `).test((await fleet.patina("status")).stdout);
-      status.push(await timed(async () => must((await isRight()) || undefined, "a right answer of status")));
-      await delay(1100);
-      page.push(await timed(firstView));
-    }
+    const whileDown = await firstScreens(
+      fleet,
+      new RegExp(`apps are down[^]*iad +2 of 3 +${apps} `),
+      `${apps / 10} of ${apps} apps down`,
+    );
+    const others = await otherAnswers([router, staying], `app-${apps - 1}`, async () => firstView(router));
     return [
+      ...scaledToZero,
       figure({ name: `a worker counts as dead → its ${apps / 10} apps are named`, unit: "s", values: [counted] }),
-      figureAlone({ name: `patina status, ${apps} apps`, unit: "s", values: status }, GOAL),
-      figureAlone({ name: "the data of the page's first view", unit: "s", values: page }, GOAL),
-      ...(await otherAnswers([router, staying], `app-${apps - 1}`, firstView)),
+      ...whileDown,
+      ...others,
     ];
   });
 };
 
-async function load(worker: Host, from: number, to: number): Promise<void> {
+async function firstView({ api }: Host): Promise<unknown> {
+  const paths = ["overview", "overview/apps?limit=24"];
+  return Promise.all(paths.map(async (path) => (await fetch(`${withoutTls(api)}/v1/${path}`)).text()));
+}
+
+/** Throws unless every run of `patina status` prints what is `wanted`. */
+async function firstScreens(fleet: Fleet, wanted: RegExp, situation: string): Promise<Figure[]> {
+  const [status, lines, page]: [number[], number[], number[]] = [[], [], []];
+  for (let round = 0; round < ROUNDS; round++) {
+    // The router shares a count for a second, and each round shall pay for its own.
+    await delay(1100);
+    let printed = "";
+    status.push(await timed(async () => (printed = (await fleet.patina("status")).stdout)));
+    if (!wanted.test(printed)) throw new Error(`with ${situation}, status printed:\n${printed}`);
+    lines.push(printed.trimEnd().split("\n").length);
+    await delay(1100);
+    page.push(await timed(async () => firstView(fleet.host("global-1"))));
+  }
+  return [
+    figureAlone({ name: `patina status, ${situation}`, unit: "s", values: status }, GOAL),
+    figureAlone({ name: "its first run", unit: "s", values: status.slice(0, 1) }, GOAL),
+    figure({ name: "its length", unit: "lines", values: lines }),
+    figureAlone({ name: "the data of the page's first view", unit: "s", values: page }, GOAL),
+  ];
+}
+
+async function load(worker: Host, from: number, to: number, state = "started"): Promise<void> {
   for (let first = from; first < to; first += ROWS_PER_LOAD) {
     const lines = Array.from({ length: Math.min(ROWS_PER_LOAD, to - first) }, (_, n) =>
       JSON.stringify({
         id: `m-${first + n}`,
         app: `app-${first + n}`,
         worker: worker.name,
-        state: "started",
+        state,
         address: "10.0.0.1:80",
       }),
     );
@@ -81,7 +102,7 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
   return (performance.now() - beganMs) / 1000;
 }
 
-async function otherAnswers(hosts: readonly Host[], app: string, firstView: () => Promise<unknown>): Promise<Figure[]> {
+async function otherAnswers(hosts: readonly Host[], app: string, openPage: () => Promise<unknown>): Promise<Figure[]> {
   const slowestOf = async ({ api }: Host): Promise<number> => {
     const times: number[] = [];
     for (const endMs = performance.now() + ASK_FOR_MS; performance.now() < endMs; await delay(ASK_EVERY_MS))
@@ -90,7 +111,7 @@ async function otherAnswers(hosts: readonly Host[], app: string, firstView: () =
   };
   const quiet = await Promise.all(hosts.map(slowestOf));
   const watching = (async (): Promise<void> => {
-    for (const endMs = performance.now() + ASK_FOR_MS; performance.now() < endMs; await delay(1000)) await firstView();
+    for (const endMs = performance.now() + ASK_FOR_MS; performance.now() < endMs; await delay(1000)) await openPage();
   })();
   const [watched] = await Promise.all([Promise.all(hosts.map(slowestOf)), watching]);
   return hosts.flatMap(({ name }, at) => {

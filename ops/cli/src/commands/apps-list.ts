@@ -1,6 +1,6 @@
 /** `patina apps list`: every app with its health and its regions, the worst first. */
-import { type Answer, API } from "@patina/contract";
-import { type AppState, causeText } from "@patina/health";
+import { type Answer, API, HEALTH_FILTERS } from "@patina/contract";
+import { ago, type AppState, causeText, changedText, shellWord, uncheckedText } from "@patina/health";
 import { findFleetAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -26,10 +26,10 @@ const COLOURS: Readonly<Record<AppState, (text: string) => string>> = {
 export function addAppList(apps: Command): void {
   withCommon(apps.command("list").description("list every app with its health and its regions, the worst first"))
     .addOption(
-      new Option("--health <which>", "only apps that are down, or also those that other regions serve").choices([
-        "down",
-        "hurt",
-      ]),
+      new Option(
+        "--health <which>",
+        "only apps that are down, that are down or degraded (`unhealthy`), or that have just lost their last endpoint (`emptied`)",
+      ).choices(HEALTH_FILTERS),
     )
     .option("--limit <count>", "apps to show", "50")
     .option("--after <app>", "list the apps after this one", "")
@@ -42,22 +42,27 @@ async function listApps(options: Flags): Promise<void> {
   const agent = await findFleetAgent(fleet);
   // Scripts page through the JSON by name, and an app's health may change between two pages.
   const order = options.output === "json" && health === undefined ? "name" : "health";
-  const query = { limit, after, order, ...(health && { health }) };
+  // Routers of 0.4.0 know only the older name of this filter.
+  const query = { limit, after, order, ...(health && { health: health === "unhealthy" ? "hurt" : health }) };
   const page = await agent.call(API.listAppHealth, { query });
   print(options.output, page, () => renderTable(["app", "regions", "health"], page.apps.map(rowOf)));
-  const { down, degraded, uncounted } = page.hurt;
-  const hurt = down.count + (health === "hurt" ? degraded.count : 0);
+  const { down, degraded, emptied, uncounted } = page.hurt;
+  const unhealthy = down.count + (health === "down" ? 0 : degraded.count);
   const more =
     health === undefined
       ? `${page.total} apps in total; continue with`
-      : `${hurt} such apps; continue with --health ${health}`;
-  if (page.next !== null) note(pc.dim(`${more} --after ${page.next}`));
+      : `${health === "emptied" ? emptied?.count : unhealthy} such apps; continue with --health ${health}`;
+  if (page.next !== null) note(pc.dim(`${more} --after ${shellWord(page.next)}`));
   if (uncounted.length > 0)
-    note(`${pc.yellow("warning")} more apps may be hurt in ${uncounted.join(", ")}, where not all are counted`);
+    note(`${pc.yellow("warning")} Not all apps in ${uncounted.join(", ")} are counted, so more may be unhealthy.`);
+  const unchecked = health === "emptied" ? uncheckedText(emptied?.unchecked ?? []) : undefined;
+  if (unchecked !== undefined) note(`${pc.yellow("warning")} ${unchecked}.`);
 }
 
-function rowOf({ app, regions, health }: Page["apps"][number]): string[] {
+function rowOf({ app, regions, health, emptied }: Page["apps"][number]): string[] {
   const places = regions.map(({ region, class: cls }) => (cls === "serving" ? region : `${region} (${cls})`));
+  if (emptied !== undefined)
+    return [app, places.join(" "), `${pc.yellow("no endpoints")}: ${changedText(emptied)} ${ago(emptied.agoMs)}`];
   const causes = regions.flatMap(({ region, cause }) =>
     cause === undefined ? [] : `in ${region}, ${causeText(cause)}`,
   );

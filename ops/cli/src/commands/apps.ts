@@ -13,7 +13,8 @@ import {
   demotedRows,
   reasonFor,
 } from "@patina/endpoints";
-import { agentsOf, answeringFor, entranceOf, findAgent } from "@patina/operator";
+import { explainCommand } from "@patina/health";
+import { agentsOf, answeringFor, entranceOf } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
@@ -21,6 +22,8 @@ import { counted, note, print, printJson, printText, renderTable } from "../outp
 import { addAppList } from "./apps-list.js";
 import { addExplain } from "./explain.js";
 import { addHistory, resolvePast } from "./history.js";
+import { resolvingAgent } from "./resolving-agent.js";
+import { onSameFleet } from "./suggestions.js";
 import { TIME_HELP } from "./typed-times.js";
 import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
 
@@ -113,8 +116,7 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   if (options.watch === true) return watchApp(app, options);
   if (options.at !== undefined) return resolvePast(app, options.at, options);
   const fleet = await fleetToRead(options);
-  const { agents, what, kind } = await answeringFor(fleet);
-  const agent = await findAgent(agents, what);
+  const { agent, kind } = await resolvingAgent(fleet, app, options.near);
   const query = {
     ...(kind === "routers" ? {} : { everywhere: "true" }),
     ...(options.near === undefined ? {} : { near: options.near }),
@@ -128,9 +130,11 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   for (const region of placement.regions) {
     const health = healthOf(listMachines([region], defaultEndpointRules));
     if (!isAllFailing(health)) continue;
-    const text = `no machine passes its checks in ${region.region}: ${health.failing} failing, ${health.silent} silent`;
-    note(`${pc.yellow("warning")} ${text}. \`patina apps explain ${printable(app)}\` shows why`);
+    const text = `no machine passes its checks in ${region.region}: ${health.failing} failing, ${health.silent} unreachable`;
+    note(`${pc.yellow("warning")} ${text}`);
   }
+  if (options.output === "table" && (placement.endpoints?.length ?? 0) === 0)
+    note(`No endpoints were found. To see why, run \`${onSameFleet(explainCommand(app), options)}\`.`);
   const { near } = options;
   if (near !== undefined && !near.includes(",") && kind !== "workers" && !(near in fleet.regions))
     note(`there is no region ${near}, so --near had no effect`);
@@ -143,8 +147,7 @@ async function watchApp(app: string, { near, regions, ...options }: ResolveFlags
   urlOf(API.watchApp, { path: { app } }); // Refuses a name that no URL can have.
   const fleet = await fleetToRead(options);
   const entrance = entranceOf(fleet);
-  const { agents, what } = await answeringFor(fleet);
-  await findAgent(agents, what);
+  const { agents } = await resolvingAgent(fleet, app, near);
   const client = connect(
     (entrance === undefined ? agents : [entrance]).map(({ api }) => api),
     { fetch: authorizedFetch },

@@ -1,5 +1,6 @@
 /** Asks the fleet about its past. */
 import { PatinaClient } from "@patina/api/client";
+import type { HistoryEnd } from "@patina/endpoints";
 import { findAgent, type Fleet, knowingAll } from "@patina/operator";
 
 const OTHER_WORKERS_MAX = 2;
@@ -21,4 +22,8 @@ export async function askJournals<T>(
     if (other !== undefined && isWhole(other)) return other;
   }
   return answer;
+}
+
+export function hasNoGaps({ regions, missing }: HistoryEnd): boolean {
+  return missing.length === 0 && regions.every(({ gaps }) => gaps.length === 0);
 }

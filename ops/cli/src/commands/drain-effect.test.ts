@@ -1,7 +1,11 @@
 /** What a drain takes from an app. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { PatinaClient } from "@patina/api/client";
 import type { Endpoint } from "@patina/endpoints";
-import { expect, test } from "vitest";
-import { effectOnApp } from "./drain-effect.js";
+import { expect, onTestFinished, test } from "vitest";
+import { effectOf, effectOnApp } from "./drain-effect.js";
 
 /** Such as `iad-1:primary`. */
 function endpoint(text: string): Endpoint {
@@ -30,4 +34,21 @@ test("a machine that does not pass is no other place to run", () => {
   const endpoints = [endpoint("iad-1"), { ...endpoint("syd-1"), health: "critical" as const }];
   expect(effectOnApp("db", endpoints, { region: "iad" }).isStranded).toBe(true);
   expect(effectOnApp("db", endpoints.slice(1), { region: "iad" }).isStranded).toBe(false);
+});
+
+test("one broken connection leaves one app unchecked, and the others are still reported", async () => {
+  const server = createServer(({ url = "", socket }, response) => {
+    if (url.includes("/broken/")) return void socket.destroy();
+    response.setHeader("content-type", "application/json");
+    response.end(
+      JSON.stringify({ result: "found", endpoints: [endpoint(url.includes("/blog/") ? "iad-1" : "iad-2")] }),
+    );
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  const find = async () => new PatinaClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  expect(await effectOf(find, ["blog", "broken", "shop"], { region: "iad", worker: "iad-1" })).toMatchObject({
+    only_here: ["blog"],
+    unchecked: { apps: ["broken"], checked: 2 },
+  });
 });

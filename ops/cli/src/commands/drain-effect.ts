@@ -1,6 +1,6 @@
 /** The one rule of both drains: they find out what would lose its last endpoint, and say so before they act. */
 import type { PatinaClient } from "@patina/api/client";
-import { appNameProblem } from "@patina/base";
+import { appNameProblem, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { CONSUL_DOMAIN, type Endpoint } from "@patina/endpoints";
 import { isUnreachable, mapLimited } from "@patina/operator";
@@ -21,13 +21,18 @@ export interface Drained {
   readonly worker?: string;
 }
 
-/** As `-o json` prints it. Null if no router can tell. */
+/** As `-o json` prints it. An empty list means that the drain is harmless, so a list is null instead while apps are unchecked. */
 export interface Effect {
   readonly only_here: readonly string[] | null;
   readonly consul_names: readonly string[] | null;
+  /** The apps that could not be looked up, and the first reason. */
+  readonly unchecked?: { readonly apps: readonly string[]; readonly checked: number; readonly reason: string };
 }
 
 const NAMED_MAX = 20;
+const ATTEMPTS_PER_APP = 2;
+/** After so many lookups in a row without any answer, the other apps are not tried, since each would wait for its timeout. */
+const UNANSWERED_MAX = 100;
 /** What a name below `consul` can have as its app, and as its tag. */
 const IN_NAME = { app: /^[\w-]+$/, tag: /^[\w.-]+$/ };
 
@@ -62,23 +67,38 @@ export async function effectOf(
   apps: readonly string[],
   drained: Drained,
 ): Promise<Effect> {
-  try {
-    const agent = await find();
-    const effects = await mapLimited(
-      apps.filter((app) => appNameProblem(app) === undefined),
-      async (app) => {
-        const { endpoints = [] } = await agent.call(API.getPlacement, { path: { app }, query: { everywhere: true } });
-        return { app, ...effectOnApp(app, endpoints, drained) };
-      },
-    );
-    return {
-      only_here: effects.flatMap(({ app, isStranded }) => (isStranded ? app : [])).sort(),
-      consul_names: effects.flatMap(({ names }) => names).sort(),
-    };
-  } catch (thrown) {
-    if (isUnreachable(thrown)) return { only_here: null, consul_names: null };
-    throw thrown;
-  }
+  const names = apps.filter((app) => appNameProblem(app) === undefined);
+  let agent: Promise<PatinaClient> | undefined;
+  let [unanswered, reason] = [0, ""];
+  const endpointsOf = async (app: string): Promise<readonly Endpoint[] | undefined> => {
+    for (let attempt = 0; attempt < ATTEMPTS_PER_APP && unanswered < UNANSWERED_MAX; attempt++) {
+      try {
+        const found = await (
+          await (agent ??= find())
+        ).call(API.getPlacement, { path: { app }, query: { everywhere: true } });
+        unanswered = 0;
+        if (found.result !== "unknown") return found.endpoints ?? [];
+        reason ||= found.missing.map((it) => `${it.region}: ${it.reason}`).join("; ");
+      } catch (thrown) {
+        if (!isUnreachable(thrown)) throw thrown;
+        unanswered++;
+        reason ||= messageOf(thrown);
+      }
+    }
+    return undefined;
+  };
+  const effects = await mapLimited(names, async (app) => {
+    const endpoints = await endpointsOf(app);
+    return { app, effect: endpoints && effectOnApp(app, endpoints, drained) };
+  });
+  const unchecked = effects.flatMap(({ app, effect }) => (effect === undefined ? app : [])).sort();
+  const known = (found: string[]): string[] | null =>
+    found.length === 0 && unchecked.length > 0 ? null : found.sort();
+  return {
+    only_here: known(effects.flatMap(({ app, effect }) => (effect?.isStranded === true ? app : []))),
+    consul_names: known(effects.flatMap(({ effect }) => effect?.names ?? [])),
+    ...(unchecked.length > 0 && { unchecked: { apps: unchecked, checked: names.length - unchecked.length, reason } }),
+  };
 }
 
 export function printEffect({ output }: EffectFlags, drained: Drained, effect: Effect): void {
@@ -94,15 +114,24 @@ export async function announce({ force }: EffectFlags, drained: Drained, effect:
   if (losses.length > 0 && force !== true) await countDownOnTerminal("--force");
 }
 
-function lossesOf({ region }: Drained, { only_here: apps, consul_names: names }: Effect): string[] {
+function lossesOf({ region }: Drained, effect: Effect): string[] {
+  const { consul_names: names } = effect;
   const consul = (some: readonly string[]): string =>
     `${counted(some.length, "Consul name")} would end for callers in ${region}: ${listed(some)}. Only APP.query.${CONSUL_DOMAIN} turns to other regions`;
-  return [...(apps?.length === 0 ? [] : [strandedText(apps)]), ...(names?.length ? [consul(names)] : [])];
+  return [...strandedTexts(effect), ...(names?.length ? [consul(names)] : [])];
 }
 
-export function strandedText(apps: Effect["only_here"]): string {
-  if (apps === null) return "no router answers this caller, so it is unknown which apps run nowhere else";
-  return `${counted(apps.length, "app")} ${apps.length === 1 ? "runs" : "run"} nowhere else: ${listed(apps)}`;
+/** Empty if every app also runs elsewhere. */
+export function strandedTexts({ only_here: apps, unchecked }: Effect): string[] {
+  const stranded = apps?.length
+    ? [`${counted(apps.length, "app")} ${apps.length === 1 ? "runs" : "run"} nowhere else: ${listed(apps)}`]
+    : [];
+  if (unchecked === undefined) return stranded;
+  const share = `${unchecked.apps.length} of ${counted(unchecked.apps.length + unchecked.checked, "app")}`;
+  return [
+    ...stranded,
+    `${share} could not be checked, and may run nowhere else: ${listed(unchecked.apps)} (${unchecked.reason})`,
+  ];
 }
 
 function listed(names: readonly string[]): string {

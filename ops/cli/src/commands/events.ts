@@ -1,6 +1,7 @@
 /** `patina events`: who did what, when and why, and whether it finished. */
 import { asAppError, ERRORS, messageOf } from "@patina/base";
 import { type Answer, API, EVENTS_PAGE } from "@patina/contract";
+import { whoText } from "@patina/health";
 import { pendingText } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isDenied, isUnreachable } from "@patina/operator";
 import { type Command, InvalidArgumentError } from "commander";
@@ -78,8 +79,4 @@ export function secondOf(at: string): string {
 
 export function outcomeText(outcome: Event["outcome"]): string {
   return (outcome === "done" ? pc.green : outcome === "failed" ? pc.red : pc.yellow)(outcome);
-}
-
-export function whoText(by: string, where: string | undefined): string {
-  return by.replace(/^patina:\/\/[^/]+\/client\/\w+\//, "") + (where === undefined ? "" : ` (${where})`);
 }

@@ -2,11 +2,11 @@
 import type { PatinaClient } from "@patina/api/client";
 import { EXIT } from "@patina/base";
 import { API } from "@patina/contract";
-import type { HistoryChange, HistoryEnd } from "@patina/endpoints";
+import { changeText, type HistoryChange, type HistoryEnd } from "@patina/endpoints";
 import { findRegionAgent } from "@patina/operator";
 import type { Command, CommandOptions } from "commander";
 import { note, print, renderTable } from "../output.js";
-import { askJournals } from "./ask-journals.js";
+import { askJournals, hasNoGaps } from "./ask-journals.js";
 import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 import { TIME_HELP, timeParameter } from "./typed-times.js";
 
@@ -25,7 +25,7 @@ export function addHistory(parent: Command, options?: CommandOptions): void {
       .argument("<app>"),
   )
     .option("--since <time>", TIME_HELP, timeParameter, "2h")
-    .option("--until <time>", "likewise", timeParameter)
+    .option("--until <time>", "leave out changes after this time", timeParameter)
     .option("--limit <count>", "changes to show", "500")
     .option("--region <region>", "ask only this region, without a router")
     .action(history);
@@ -39,9 +39,14 @@ async function history(app: string, options: HistoryFlags): Promise<void> {
   const found = await (region === undefined
     ? askJournals(fleet, ask, hasNoGaps)
     : ask(await findRegionAgent(fleet, region)));
-  const both = ({ from, to }: HistoryChange, field: "worker" | "address"): string =>
-    [...new Set([from?.[field], to?.[field]])].filter(Boolean).join(" → ");
-  const rows = found.changes.map((it) => [it.at, it.region, it.id, it.change, both(it, "worker"), both(it, "address")]);
+  const rows = found.changes.map((it) => [
+    it.at,
+    it.region,
+    it.id,
+    changeText(it),
+    beforeAndAfter(it, "worker"),
+    beforeAndAfter(it, "address"),
+  ]);
   print(options.output, found, () => renderTable(["time", "region", "machine", "change", "worker", "address"], rows));
   noteLimits(found);
   if (found.missing.length > 0) process.exitCode = EXIT.unreachable;
@@ -69,8 +74,9 @@ export async function resolvePast(app: string, at: string, options: CommonOption
   if (rows.length === 0) process.exitCode = past.complete ? EXIT.absent : EXIT.unreachable;
 }
 
-function hasNoGaps({ regions, missing }: HistoryEnd): boolean {
-  return missing.length === 0 && regions.every(({ gaps }) => gaps.length === 0);
+/** `old → new`, or the one value if it has not changed. */
+export function beforeAndAfter({ from, to }: HistoryChange, field: "worker" | "address"): string {
+  return [...new Set([from?.[field], to?.[field]])].filter(Boolean).join(" → ");
 }
 
 function noteLimits({ regions, missing, more }: HistoryEnd): void {

@@ -5,7 +5,7 @@ import { findFleetAgent } from "@patina/operator";
 import type { Command } from "commander";
 import { recorded } from "../operations/operation.js";
 import { print } from "../output.js";
-import { announce, type EffectFlags, effectOf, printEffect, strandedText, withEffect } from "./drain-effect.js";
+import { announce, type EffectFlags, effectOf, printEffect, strandedTexts, withEffect } from "./drain-effect.js";
 import { drainWith, orderingAgent, type WaitFlags, withWait } from "./draining.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
@@ -36,7 +36,7 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
   if (stranded?.length !== 0 && options.force !== true) {
     throw new AppError(
       stranded === null ? "agent-unreachable" : "bad-request",
-      `${region} is not drained: ${strandedText(stranded)}`,
+      `${region} is not drained: ${strandedTexts(effect).join("; ")}`,
       {
         hint:
           stranded === null

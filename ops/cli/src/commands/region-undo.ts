@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { partsOfId } from "@patina/checkpoint";
+import { shellWord } from "@patina/health";
 import { type Action, undoRegion } from "@patina/recovery";
 import { type Command, InvalidArgumentError } from "commander";
 import { configDir } from "../contexts/contexts.js";
@@ -9,6 +10,7 @@ import { destructive, type DestructiveFlags, withoutYesDry } from "../operations
 import { ReportedEvent } from "../operations/operation.js";
 import { counted, note, print } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { onSameFleet, sqlWord } from "./suggestions.js";
 import { checkpointArgument, timeArgument } from "./typed-times.js";
 import { inRegion, withRegion } from "./region-option.js";
 import {
@@ -96,10 +98,24 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     return `${region} compared with ${checkpoint}, taken ${takenAt}\n${differenceText(result)}${end}`;
   });
   if (written) failIfUnwritten(result);
-  else if (changes > 0) {
-    // An age would mean another time at the next run.
+  else if (changes > 0)
     note(
-      `Nothing was changed. To write this difference and keep all later writes, add: --to ${to} --until ${until} --yes`,
+      `Nothing was changed. To write this difference and keep all later writes, run:\n  ${applyCommand(region, { ...flags, to: to === "latest" ? checkpoint : to }, until)}`,
     );
-  }
+}
+
+/** The previewed undo with fixed times, because an age would mean another time at the next run. */
+function applyCommand(region: string, flags: UndoFlags, until: string): string {
+  const { to, table = [], where, only = [], absentOwners, reason } = flags;
+  const options = [
+    ...table.map((name) => `--table ${shellWord(name)}`),
+    where !== undefined && `--where ${sqlWord(where)}`,
+    ...[...UNDONE_BY].map(([what, action]) => only.includes(action) && `--only ${what}`),
+    flags.handoffs === true && "--handoffs",
+    flags.ignoreOldMoves === true && "--ignore-old-moves",
+    absentOwners !== "refuse" && `--absent-owners ${absentOwners}`,
+    reason !== undefined && `--reason ${shellWord(reason)}`,
+    `--to ${to} --until ${until} --yes`,
+  ];
+  return onSameFleet(["patina", "region", "undo", "--region", region, ...options].filter(Boolean).join(" "), flags);
 }

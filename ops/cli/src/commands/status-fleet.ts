@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
-import { type ClusterFacts, type HurtApps, tallyOf } from "@patina/health";
+import { byUrgency, type ClusterFacts, type HurtApps, summariseEmptied, tallyOf } from "@patina/health";
 import { answeringFor, entrancesOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import { readinessOf } from "./status-agents.js";
 import { lookAtCluster, type Seen } from "./status-cluster.js";
@@ -36,7 +36,7 @@ export async function lookAtFleet(fleet: Fleet): Promise<{ seen: Seen[]; hurt: H
   const unheard = await unheardRegions((await routers).up, regions);
   const completed = regions.map(async (it): Promise<Seen> => {
     const { cluster, unheardMs = unheard.get(cluster) } = it.facts;
-    return { ...it, facts: { ...it.facts, unheardMs, hurt: hurt === undefined ? await ownHurtOf(it) : undefined } };
+    return { ...it, facts: { ...it.facts, unheardMs, ...(hurt === undefined && (await ownAppsOf(it))) } };
   });
   const [{ kind, doubt }, { figures, facts, up }] = await Promise.all([answering, routers]);
   const global: Seen = {
@@ -47,11 +47,20 @@ export async function lookAtFleet(fleet: Fleet): Promise<{ seen: Seen[]; hurt: H
   return { seen: [...(await Promise.all(completed)), global], hurt: hurt?.hurt };
 }
 
-/** Without a router, each region still knows its own hurt apps. */
-async function ownHurtOf({ up, facts }: Seen): Promise<ClusterFacts["hurt"]> {
-  if (up.length === 0 || facts.refusal !== undefined) return undefined;
-  const { byCause = {}, isWhole = false } = (await firstAnswer(up, async (it) => it.call(API.listHurtApps))) ?? {};
-  return { ...tallyOf(facts.cluster, byCause), isWhole };
+/** Without a router, each region still knows which apps are unhealthy there, and which have just lost their last endpoint. */
+async function ownAppsOf({ up, facts }: Seen): Promise<Pick<ClusterFacts, "hurt" | "emptied">> {
+  if (up.length === 0 || facts.refusal !== undefined) return {};
+  const [{ byCause = {}, isWhole = false } = {}, emptied] = await Promise.all([
+    firstAnswer(up, async (it) => it.call(API.listHurtApps)),
+    firstAnswer(up, async (it) => it.call(API.listEmptiedApps)),
+  ]);
+  const unhealthy = new Set(Object.values(byCause).flat());
+  const apps = emptied?.apps.filter(({ app }) => !unhealthy.has(app)) ?? [];
+  const unchecked = emptied === undefined ? [{ region: facts.cluster, reason: "its history is unavailable" }] : [];
+  return {
+    hurt: { ...tallyOf(facts.cluster, byCause), isWhole },
+    emptied: { ...summariseEmptied(apps.sort(byUrgency)), isWhole: emptied?.isWhole ?? true, unchecked },
+  };
 }
 
 /** An agent that fails has a finding of its own. */

@@ -1,47 +1,79 @@
 /** `patina status`: the state of a whole fleet on one screen. It gathers facts, and prints what the judge finds in them. */
 import { EXIT } from "@patina/base";
-import { APPS, ago, backlogText, type Finding, judgeFleet, nextStepOf, withEffects } from "@patina/health";
-import type { Command } from "commander";
+import {
+  APPS,
+  ago,
+  backlogText,
+  type Finding,
+  judgeFleet,
+  nextStepOf,
+  SEVERITIES,
+  type Severity,
+  uncheckedText,
+  withEffects,
+} from "@patina/health";
+import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 import type { Figures } from "./status-cluster.js";
 import { lookAtFleet } from "./status-fleet.js";
+import { allOnSameFleet } from "./suggestions.js";
 
-export function addStatus(program: Command): void {
-  withCommon(
-    program.command("status").description("show the state of the whole fleet, and what needs attention"),
-  ).action(status);
+interface StatusFlags extends CommonOptions {
+  readonly failOn: Severity;
 }
 
-/** Exits with 7 if the judge finds a problem. Warnings and notes change nothing. */
-async function status(options: CommonOptions): Promise<void> {
+const LABELS: Readonly<Record<Severity, string>> = {
+  problem: pc.red("problem"),
+  warning: pc.yellow("warning"),
+  note: pc.yellow("note   "),
+};
+const INDENT = " ".repeat("warning  ".length);
+
+export function addStatus(program: Command): void {
+  const failOn = new Option("--fail-on <severity>", "exit with 7 for findings of this severity or a higher one");
+  withCommon(program.command("status").description("show the state of the whole fleet, and what needs attention"))
+    .addOption(failOn.choices(SEVERITIES).default("problem"))
+    .action(status);
+}
+
+async function status(options: StatusFlags): Promise<void> {
   const { seen, hurt } = await lookAtFleet(await fleetToRead(options));
   const findings = judgeFleet({ clusters: seen.map(({ facts }) => facts), hurt });
   const all = withEffects(findings);
+  // Scripts treat any entry of `warnings` as something to fix, and scaling an app to zero must not fail them.
+  const listed = all.filter(({ name }) => name !== "emptied-apps");
   const clusters = seen.map(({ figures }) => {
     const isOwn = ({ cluster }: Finding): boolean => cluster === figures.cluster;
     const textsOf = (isProblem: boolean): string[] =>
-      all.flatMap((it) => (isOwn(it) && (it.severity === "problem") === isProblem ? it.text : []));
+      listed.flatMap((it) => (isOwn(it) && (it.severity === "problem") === isProblem ? it.text : []));
     return { ...figures, problems: textsOf(true), warnings: textsOf(false), findings: findings.filter(isOwn) };
   });
   print(options.output, clusters, () => {
     const linesOf = (isOfApps: boolean): string =>
-      findings.flatMap((it) => ((it.subject === APPS) === isOfApps ? findingText(it) : [])).join("");
+      findings.flatMap((it) => ((it.subject === APPS) === isOfApps ? findingText(it, options) : [])).join("");
     const table = renderTable(
       ["cluster", "agents ready", "apps", "backup"],
       clusters.filter((it) => it.standalone !== true).map(rowOf),
     );
-    return [linesOf(true), table, linesOf(false)].filter((part) => part !== "").join("\n");
+    const healthy = findings.length === 0 ? `${pc.green("The fleet is healthy.")}\n` : "";
+    // A region that does not answer has a finding of its own.
+    const unchecked = [hurt, ...seen.map(({ facts }) => facts)]
+      .flatMap((it) => it?.emptied?.unchecked ?? [])
+      .filter(({ region }) => !all.some(({ name, cluster }) => name === "lost-region" && cluster === region));
+    const limits = unchecked.length === 0 ? "" : `${pc.dim(`${uncheckedText(unchecked)}.`)}\n`;
+    return [linesOf(true), table, linesOf(false), healthy + limits].filter((part) => part !== "").join("\n");
   });
-  if (all.some(({ severity }) => severity === "problem")) process.exitCode = EXIT.findings;
+  if (all.some(({ severity }) => SEVERITIES.indexOf(severity) <= SEVERITIES.indexOf(options.failOn)))
+    process.exitCode = EXIT.findings;
 }
 
-function findingText(finding: Finding): string {
-  const { severity, text, runbook } = finding;
+function findingText(finding: Finding, options: CommonOptions): string {
+  const { severity, text, impact, runbook } = finding;
   const step = nextStepOf(finding);
-  const level = severity === "problem" ? pc.red("problem") : pc.yellow("warning");
-  return `${level}  ${text}\n         ${step === undefined ? "" : `${step}. `}${pc.dim(`See ${runbook}`)}\n`;
+  const lines = [text, `${impact}.`, ...(step === undefined ? [] : [`${step}.`]), pc.dim(`See ${runbook}`)];
+  return `${LABELS[severity]}  ${allOnSameFleet(lines.join(`\n${INDENT}`), options)}\n`;
 }
 
 function rowOf(figures: Figures): unknown[] {

@@ -3,12 +3,13 @@ import type { PatinaClient } from "@patina/api/client";
 import { EXIT, messageOf } from "@patina/base";
 import { API, TIMELINE_PAGE } from "@patina/contract";
 import { mergeTimelines, type Timeline, type TimelineEntry } from "@patina/endpoints";
+import { whoText } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
 import { askJournals } from "./ask-journals.js";
-import { limitUpTo, outcomeText, secondOf, whoText } from "./events.js";
+import { limitUpTo, outcomeText, secondOf } from "./events.js";
 import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 import { TIME_HELP, timeParameter } from "./typed-times.js";
 

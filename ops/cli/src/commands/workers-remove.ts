@@ -9,7 +9,7 @@ import { directoryOf } from "../contexts/fleet-dir.js";
 import { confirmed, destructive, isOnTerminal, type DestructiveFlags } from "../operations/destructive.js";
 import { counted, note, print } from "../output.js";
 import { withDir } from "./dir-option.js";
-import { effectOf, strandedText } from "./drain-effect.js";
+import { effectOf, strandedTexts } from "./drain-effect.js";
 import { ignoreUnknownMember } from "./find-worker.js";
 import { type Host, hostOf, isAlive } from "./host-to-remove.js";
 import { type CommonOptions, fleetOf } from "./options.js";
@@ -85,8 +85,8 @@ async function lastMachinesOf(fleet: Fleet, host: Host, flags: Flags): Promise<s
   const isRead = flags.dryRun === true || isOnTerminal();
   if (!isRead || client === undefined || machines === 0 || flags.former === true || flags.keepRows === true) return [];
   const { apps = [] } = await client.call(API.getWorker, { path: { name: worker }, query: { apps: true } });
-  const { only_here: stranded } = await effectOf(async () => findFleetAgent(fleet), apps, { region, worker });
-  return stranded?.length ? [`leave apps without a passing machine (${strandedText(stranded)})`] : [];
+  const effect = await effectOf(async () => findFleetAgent(fleet), apps, { region, worker });
+  return strandedTexts(effect).map((text) => `risk leaving apps without a healthy machine (${text})`);
 }
 
 function planOf({ name, cluster, nodes, client, machines, isRunning, listed }: Host, flags: Flags): string[] {

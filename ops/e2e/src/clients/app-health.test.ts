@@ -6,6 +6,7 @@ import { freePorts } from "@patina/security/testing";
 import { type Fleet, type Host, outputOf, PATINA, startProgram, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
+import { runSuggested, undoAsSuggested } from "../testing/suggested.js";
 import { SOON } from "../testing/workers.js";
 
 /** More than a registrar's report names. */
@@ -67,6 +68,23 @@ test("the list of apps has the hurt ones first, and its pages have each app once
     status: 0,
     stdout: expect.stringMatching(/^warning {2}3 apps are down: b, d, e \(in iad, the address is invalid\)/) as unknown,
   });
+  expect((await fleet.patina("status", "--fail-on", "warning")).status).toBe(7);
+  await expect.poll(async () => fleet.host("global-1").metric("patina_down_apps"), SOON).toBe(3);
+}, 120_000);
+
+test("after a wrong DELETE, the commands that `status` suggests bring the app back", async () => {
+  await worker.client.call(API.createCheckpoint);
+  await fleet.client("global-1").call(API.getEndpoints, { path: { app: "f" } });
+  await worker.client.transact(["DELETE FROM machines"]);
+  let screen = "";
+  await expect
+    .poll(async () => (screen = await outputOf(fleet.patina("status"))), SOON)
+    .toMatch(/^note +2 apps lost their last endpoint.*: f \(1 machine deleted .*\), a \(/);
+  const explained = await runSuggested(fleet, screen, "apps explain");
+  expect(explained).toMatch(/^f has no endpoints: 1 machine deleted in iad[^]* deleted +10\.0\.0\.1:80/);
+  expect(await undoAsSuggested(fleet, explained)).toContain("1 row written");
+  const emptied = async () => fleet.client("global-1").call(API.listAppHealth, { query: { health: "emptied" } });
+  await expect.poll(emptied, SOON).toMatchObject({ apps: [{ app: "a", emptied: { deleted: 1 } }] });
   await worker.client.transact(["DELETE FROM machines"]);
 }, 120_000);
 
@@ -80,7 +98,7 @@ test("any number of failing machines is counted, and an app whose checks all fai
   await expect.poll(async () => worker.metric("patina_failing_apps"), SOON).toBe(1);
   const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
   await expect.poll(status, SOON).toContain("no machine of these apps passes its checks in this region: web");
-  expect(await status()).toContain("1 app is down: web (in iad, checks fail)");
+  expect(await status()).toContain("1 app is down: web (in iad, health checks are failing)");
   await expect
     .poll(async () => fleet.patina("apps", "resolve", "web"), SOON)
     .toMatchObject({
@@ -117,4 +135,24 @@ test("weights of files and registrations reach Consul's clients, and nobody sees
     expect(await (await fetch(`${url}/${path}`)).text()).not.toContain("patina.");
   const targets = async (): Promise<unknown> => worker.client.request("/v1/discovery/prometheus?app=shop&all=true");
   await expect.poll(targets, SOON).toMatchObject([1, 2].map(() => ({ labels: { __meta_patina_tags: ",a," } })));
+}, 120_000);
+
+test("without a router, `apps resolve` and `apps explain` ask a worker, and a drain names the apps that it could not check", async () => {
+  await worker.client.transact([
+    "INSERT INTO machines (id, app, address, state, worker) VALUES ('g', 'g', '10.0.0.7:80', 'started', 'iad-1')",
+  ]);
+  await fleet.host("global-1").kill();
+  for (const command of ["resolve", "explain"]) {
+    expect(await fleet.patina("apps", command, "g")).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining("10.0.0.7:80"),
+      stderr: expect.stringContaining("the worker iad-1 in iad"),
+    });
+  }
+  expect(
+    JSON.parse(await outputOf(fleet.patina("workers", "drain", "iad-1", "--dry-run", "-o", "json"))),
+  ).toMatchObject({
+    only_here: null,
+    unchecked: { apps: expect.arrayContaining(["g"]) },
+  });
 }, 120_000);

@@ -181,6 +181,7 @@ test("the tiers and the page", async () => {
   await router.call(API.listPlacementParts, { query: { region: "iad", count: 2, wanted: "0.1" } });
   await router.call(API.getRegionOverview, { path: { region: "iad" } });
   await worker.call(API.listHurtApps);
+  await worker.call(API.listEmptiedApps);
   await worker.call(API.getWorkerReport, { path: { name: "iad-2" } });
   await router.call(API.listAppHealth, { query: { limit: 5 } });
   await router.call(API.listAppHealth, { query: { limit: 0 }, status: 400 });

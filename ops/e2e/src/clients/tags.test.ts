@@ -92,10 +92,10 @@ test("`/endpoints` and `apps explain` show weights and shares", async () => {
     .poll(async () => fleet.client("global-1").request("/v1/apps/web/endpoints"))
     .toMatchObject({ endpoints });
   expect(await outputOf(fleet.patina("apps", "explain", "web", "--near", "iad"))).toMatch(
-    /iad +2 of 2 +2 +100 % +it is the nearest region[^]*w0 +1 +25 %\n.*w1 +3 +75 %/,
+    /iad +2 of 2 +100 % +it is the nearest region[^]*w0 +1 +25 %\n.*w1 +3 +75 %/,
   );
   expect(await outputOf(fleet.patina("apps", "explain", "web", "--tag", "blue"))).toMatch(/w1 +3 +100 %/);
   expect(await outputOf(fleet.patina("apps", "explain", "web", "--tag", "red"))).toContain(
-    "none of its passing machines has this tag",
+    "none of its healthy machines has this tag",
   );
 });

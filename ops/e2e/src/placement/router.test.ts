@@ -329,9 +329,9 @@ describe("a router", { timeout: 60_000 }, () => {
   test("shows the knowledge of every tier about an app on one screen", async () => {
     await client("iad", 1).transact([insert("e1", "explained"), insert("e2", "explained")]);
     await indexed("explained", "iad");
-    const { status, stdout } = await patina("explain", "explained");
+    const { status, stdout } = await patina("explain", "explained", "--verbose");
     expect(status).toBe(0);
-    for (const said of ["explained: found", "iad", "fra", "not here", "serving", "fresh", "closed", "the same"]) {
+    for (const said of ["explained has", "iad", "fra", "not here", "serving", "fresh", "closed", "the same"]) {
       expect(stdout).toContain(said);
     }
     const json = await patina("explain", "explained", "-o", "json");

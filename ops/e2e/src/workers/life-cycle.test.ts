@@ -77,7 +77,7 @@ describe("a worker", { timeout: 150_000 }, () => {
     expect(stderr).toContain("1 app runs nowhere else: lone");
     for (const at of ["global-1", "iad-1", "iad-2", "iad-3"]) expect(await listed("lone", at)).toEqual([]);
     fleet.machines.die(drained);
-    expect(await patina("explain", "lone")).toMatch(/lone-\d+ +its worker is drained/);
+    expect(await patina("explain", "lone")).toMatch(/lone-\d+ +\S+ +its worker is drained/);
     expect(await patina("workers", "list")).toMatch(/iad +iad-2 +running +no: drained +3/);
     // A host that boots ends only its own drain.
     expect(await patina("workers", "resume", "--agent", `unix:${host.socket}`)).toContain(

@@ -5,12 +5,15 @@ import { z } from "zod";
 import { flag, oneOf, text, whole } from "../parameters.js";
 import { declare } from "../route.js";
 import { named } from "../schema.js";
-import { hurtApps, severity } from "../shapes/health.js";
+import { emptiedApp, hurtApps, severity } from "../shapes/health.js";
 import { strings } from "../shapes/values.js";
 
 /** A region names so many of its hurt apps. Beyond that, counts say "at least". */
 export const HURT_APPS_MAX = 20_000;
+export const EMPTIED_APPS_MAX = 20_000;
 export const HEALTH_PAGE_MAX = 1000;
+/** `hurt` is an alias of `unhealthy`. */
+export const HEALTH_FILTERS = ["down", "unhealthy", "hurt", "emptied"] as const;
 
 const workerReport = named("WorkerReport", () => {
   const host = z.object({
@@ -43,7 +46,10 @@ export const healthRoutes = declare({
     summary: "Lists the indexed apps with their health, the worst first, in pages.",
     right: "discover",
     query: {
-      health: oneOf("Only apps that are down, or also those that another region serves.", "down", "hurt"),
+      health: oneOf(
+        "Only apps that are down, that are down or degraded (`unhealthy` or `hurt`), or that have just lost their last endpoint.",
+        ...HEALTH_FILTERS,
+      ),
       contains: text("Only names with this text, in any case."),
       app: text("Only this app."),
       order: oneOf("`name` does not put the worst first.", "health", "name"),
@@ -56,7 +62,9 @@ export const healthRoutes = declare({
       return z.object({
         total: z.int(),
         hurt: hurtApps(),
-        apps: z.array(z.object({ app: z.string(), health: z.enum(APP_STATES), regions })),
+        apps: z.array(
+          z.object({ app: z.string(), health: z.enum(APP_STATES), regions, emptied: emptiedApp().optional() }),
+        ),
         next: z.string().nullable(),
       });
     }),
@@ -71,6 +79,19 @@ export const healthRoutes = declare({
       z.object({
         byCause: z.record(z.string(), strings()).describe(`Up to ${HURT_APPS_MAX} apps in all.`),
         isWhole: z.boolean().describe("False beyond that limit, and while the agent is still counting."),
+      }),
+    ),
+  },
+  listEmptiedApps: {
+    at: "GET /v1/overview/emptied-apps",
+    summary: "Lists the apps that have lost their last endpoint in this region in the past 15 minutes.",
+    right: "read",
+    guestsAt: "regional",
+    answer: named("RegionEmptiedApps", () =>
+      z.object({
+        apps: z.array(emptiedApp()).describe(`Up to ${EMPTIED_APPS_MAX} apps.`),
+        isWhole: z.boolean().describe("False beyond that limit, or if there were too many changes to read."),
+        coveredMs: z.number().describe("How much of the 15 minutes this agent's history covers."),
       }),
     ),
   },

@@ -74,6 +74,15 @@ const quarantinedRow = named("QuarantinedRow", () =>
   }),
 );
 
+const excludedMachine = () =>
+  z.object({
+    id: z.string(),
+    why: z.string(),
+    cause: z.string().optional().describe("A code such as `drained`. Missing if the machine is not meant to serve."),
+    worker: z.string().optional(),
+    address: z.string().optional(),
+  });
+
 const regionExplanation = named("RegionExplanation", () =>
   z.object({
     region: z.string(),
@@ -82,7 +91,17 @@ const regionExplanation = named("RegionExplanation", () =>
     class: z.enum(["serving", "standby", "unreadable"]).nullable(),
     machines: z.int(),
     not_passing: z.int().optional().describe(NEWER),
-    not_passing_machines: z.array(z.object({ id: z.string(), why: z.string() })).optional(),
+    not_passing_machines: z.array(excludedMachine()).optional(),
+    leases: z
+      .array(z.object({ prefix: z.string(), holder: z.enum(["registrar", "scheduler", "kubernetes"]) }))
+      .optional()
+      .describe(`Who reports on the machines whose ids begin with each prefix. ${NEWER}`),
+    app_column: z.string().optional().describe("The column that names the app, if it is the same in all tables."),
+    started_state: z
+      .string()
+      .nullable()
+      .optional()
+      .describe(`The state that receives traffic; null if any does. ${NEWER}`),
     high_water: stamp(),
     advertised: placementClass().nullable(),
     problem: z.string().optional().describe("Why the app cannot be published."),

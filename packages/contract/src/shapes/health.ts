@@ -29,10 +29,35 @@ const someApps = named("SomeApps", () =>
   }),
 );
 
+export const emptiedApp = named("EmptiedApp", () =>
+  z.object({
+    app: z.string(),
+    agoMs: z.number().describe("Since it lost its last endpoint."),
+    deleted: z.int().describe("Machines that were deleted."),
+    stopped: z.int().describe("Machines that left the state that receives traffic."),
+    addressChanged: z.int().describe("Machines whose address became empty or invalid."),
+    inDemand: z.boolean().describe("A caller is known to have asked for the app recently."),
+  }),
+);
+
+const emptiedApps = named("EmptiedApps", () =>
+  z.object({
+    count: z.int(),
+    first: z.array(emptiedApp()).describe("The few most urgent ones."),
+    isWhole: z.boolean().describe("False if a region has reached a limit, so that the count may be too low."),
+    unchecked: z
+      .array(z.object({ region: z.string(), reason: z.string() }))
+      .describe("Regions whose history could not be read."),
+  }),
+);
+
 export const hurtApps = named("HurtApps", () =>
   z.object({
     down: someApps().describe("Apps that should run, and have no passing machine in any region."),
     degraded: someApps().describe("Apps without a passing machine in one region, which another region serves."),
+    emptied: emptiedApps()
+      .optional()
+      .describe(`Apps that have lost their last endpoint in the past 15 minutes. ${NEWER}`),
     uncounted: strings().describe("Regions whose hurt apps are not all known, so both counts may be too low."),
   }),
 );

@@ -1,11 +1,17 @@
 /** Records what ran where: each worker keeps a journal, and routers merge those of all regions. Manual: ops/guide/use/history.md. */
+import { serve } from "@patina/api";
+import { witnessedMsOf } from "@patina/base";
+import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
+import { startedStateOf } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
 import { z } from "zod";
 import type { GlobalContext, RegionalContext } from "../context.js";
 import { notConfigured } from "../on-demand.js";
 import { changesIn, machinesAt } from "./answers.js";
+import { EmptiedAppFinder } from "./emptied-apps.js";
 import { fleetHistory } from "./fleet-history.js";
+import type { HistoryJournal } from "./journal.js";
 import type { AskJournal } from "./recorder.js";
 import { addHistoryRoutes, addTimelineRoute, type HistoryPort } from "./routes.js";
 import { fleetTimeline, regionTimeline } from "./timeline.js";
@@ -31,7 +37,8 @@ const sections = {
 
 export const regionalHistory: Feature<RegionalContext, typeof sections> = {
   sections,
-  async start({ daemon, routes, endpointRules }, config) {
+  async start(context, config) {
+    const { daemon, routes, endpointRules } = context;
     const { enabled, days, changes_max: changesMax } = config.history;
     const options = { keepMs: days * DAY_MS, changesMax, addressColumn: endpointRules.addressColumn };
     const recorder = enabled ? new (await import("./recorder.js")).Recorder(daemon, options) : undefined;
@@ -47,8 +54,22 @@ export const regionalHistory: Feature<RegionalContext, typeof sections> = {
     };
     addHistoryRoutes(routes, history, wallMs);
     addTimelineRoute(routes, async (range) => regionTimeline(daemon, ask, range), wallMs);
+    addEmptiedRoute(context, ask);
   },
 };
+
+function addEmptiedRoute({ routes, endpointRules, view }: RegionalContext, ask: AskJournal): void {
+  const options = { startedState: startedStateOf(endpointRules), isInDemand: (app: string) => view.isFollowed(app) };
+  // A damaged journal is replaced by a new one, which is read from its beginning.
+  const finders = new WeakMap<HistoryJournal, EmptiedAppFinder>();
+  serve(routes, API.listEmptiedApps, async () =>
+    ask(async (journal) => {
+      const finder = finders.get(journal) ?? new EmptiedAppFinder(journal, options);
+      finders.set(journal, finder);
+      return finder.find(Math.floor(witnessedMsOf(systemNow())));
+    }),
+  );
+}
 
 export const globalHistory: Feature<GlobalContext> = {
   sections: {},

@@ -2,7 +2,7 @@
 import type { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import type { HistoryEnd } from "@patina/endpoints";
+import { type HistoryEnd, mergeHistories } from "@patina/endpoints";
 import type { RegionRequests } from "../context.js";
 import type { HistoryPort } from "./routes.js";
 
@@ -31,8 +31,7 @@ export function fleetHistory(agents: RegionRequests, regions: () => readonly str
       const until = untilMs === Infinity ? {} : { until: new Date(untilMs).toISOString() };
       const query = { since: new Date(sinceMs).toISOString(), ...until, limit: String(limit) };
       const { parts, end } = await gather(async (client) => client.history(app, query));
-      const changes = parts.flatMap((part) => part.changes).sort((a, b) => (a.at > b.at ? -1 : Number(a.at < b.at)));
-      return { changes: changes.slice(0, limit), ...end, more: end.more || changes.length > limit };
+      return { ...mergeHistories(parts, limit), missing: end.missing };
     },
     async machinesAt(app, atMs) {
       const at = new Date(atMs).toISOString();

@@ -182,6 +182,12 @@ export class HistoryJournal {
     return rows.map(([table, id, value]) => ({ table, id, to: stateIn(value) }));
   }
 
+  /** Finish or leave the loop before the journal is used again. */
+  *machinesOf(app: string): Iterable<MachineState | null> {
+    for (const value of this.#sql("SELECT value FROM present WHERE app = ?").pluck().iterate(app))
+      yield stateIn(value as string);
+  }
+
   get rowCount(): number {
     return this.#sql("SELECT count(*) FROM present").pluck().get() as number;
   }

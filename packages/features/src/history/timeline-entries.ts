@@ -1,12 +1,10 @@
 /** Words the entries of the timeline. Details have durations and no times, since each reader has a time zone of its own. */
-import { changeBetween, type Outage, type TimelineEntry } from "@patina/endpoints";
+import { changeText, DEPLOY_PAUSE_MS, type Outage, type TimelineEntry } from "@patina/endpoints";
 import { duration } from "@patina/health";
 import type { OutageKind } from "@patina/store";
 import type { AppChange } from "./journal.js";
 
 const NAMED_MAX = 3;
-/** An app's changes with shorter pauses between them are one entry, as those of a deploy are. */
-const PAUSE_MS = 120_000;
 /** States are the users' own words, so an app may have any number. */
 const STATES_NAMED_MAX = 5;
 
@@ -45,13 +43,13 @@ export class AppBursts {
 
   add({ app, at, from, to }: AppChange): void {
     let burst = this.#earliest.get(app);
-    if (burst === undefined || at < burst.firstMs - PAUSE_MS || at > burst.lastMs + PAUSE_MS) {
+    if (burst === undefined || at < burst.firstMs - DEPLOY_PAUSE_MS || at > burst.lastMs + DEPLOY_PAUSE_MS) {
       burst = { app, firstMs: at, lastMs: at, counts: new Map() };
       this.#earliest.set(app, burst);
       this.#all.push(burst);
     }
     [burst.firstMs, burst.lastMs] = [Math.min(burst.firstMs, at), Math.max(burst.lastMs, at)];
-    const change = changeBetween(from, to);
+    const change = changeText({ from, to });
     const word = burst.counts.has(change) || burst.counts.size < STATES_NAMED_MAX ? change : "other";
     burst.counts.set(word, (burst.counts.get(word) ?? 0) + 1);
   }
@@ -66,7 +64,7 @@ export class AppBursts {
     return latest.map(({ app, firstMs, lastMs, counts }) => {
       const changes = [...counts].sort(([a], [b]) => (a < b ? 1 : -1)).map(([word, count]) => `${count} ${word}`);
       const span = lastMs - firstMs < 1000 ? "" : ` in ${duration(lastMs - firstMs)}`;
-      const detail = `${firstMs - PAUSE_MS <= unreadMs ? "at least " : ""}${changes.join(", ")}${span}`;
+      const detail = `${firstMs - DEPLOY_PAUSE_MS <= unreadMs ? "at least " : ""}${changes.join(", ")}${span}`;
       return { at: iso(lastMs), cluster, kind: "app", action: "change", subject: app, detail };
     });
   }

@@ -30,7 +30,7 @@ test("each deploy is one entry, and earlier changes are left out", async () => {
   const { entries, gaps } = await changedApps("iad", journal, RANGE);
   expect(entries?.map(({ subject, detail }) => `${subject}: ${detail}`)).toEqual([
     "web: 1 stopped",
-    "web: 1 started, 1 removed in 2 min",
+    "web: 1 started, 1 deleted in 2 min",
     "db: 1 started",
   ]);
   expect(gaps).toEqual([]);

@@ -1,13 +1,14 @@
 /** Reads the parameters of `GET /v1/overview/apps`. */
 import { AppError } from "@patina/base";
-import { HEALTH_PAGE_MAX } from "@patina/contract";
+import { HEALTH_FILTERS, HEALTH_PAGE_MAX } from "@patina/contract";
 import type { AppsQuestion } from "./fleet-apps.js";
 
 /** Throws `bad-request`. */
 export function appsQuestionOf(query: Readonly<Record<string, string | undefined>>): AppsQuestion {
-  const { health, order = "health", contains = "", after = "", app } = query;
+  const { health: filter, order = "health", contains = "", after = "", app } = query;
   const limit = Number(query["limit"] ?? HEALTH_PAGE_MAX);
-  if (health !== undefined && health !== "down" && health !== "hurt") throw refused("health", health, "down or hurt");
+  const health = HEALTH_FILTERS.find((it) => it === filter);
+  if (filter !== undefined && health === undefined) throw refused("health", filter, "down, unhealthy or emptied");
   if (order !== "health" && order !== "name") throw refused("order", order, "health or name");
   if (!Number.isSafeInteger(limit) || limit < 1 || limit > HEALTH_PAGE_MAX)
     throw refused("limit", query["limit"] ?? "", `a number from 1 to ${HEALTH_PAGE_MAX}`);

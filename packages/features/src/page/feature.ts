@@ -8,6 +8,7 @@ import { z } from "zod";
 import type { GlobalContext, RegionalContext } from "../context.js";
 import { lazy } from "../on-demand.js";
 import { watchConditions } from "./conditions-metrics.js";
+import { countAfterScrapes, watchDownApps } from "./down-apps-metrics.js";
 import { addFleetRoutes } from "./fleet-routes.js";
 import { overviewOf } from "./overview.js";
 import { routerSource } from "./router-source.js";
@@ -29,15 +30,16 @@ const sections = {
 export const globalPage: Feature<GlobalContext, typeof sections> = {
   sections,
   start(context, config) {
-    const { daemon, routes, regions, agents } = context;
+    const { daemon, routes, regions, agents, view } = context;
     const own = overviewOf(daemon);
     const source = routerSource(context, own);
-    const data = lazy(async () => new (await import("./page-data.js")).PageData({ ...source, own }));
+    const data = lazy(async () => new (await import("./page-data.js")).PageData({ ...source, own, view }));
     const factsOf = (region: string) => {
       const failure = agents.isLost(region) ? "this router counts it as lost" : null;
       return factsOfRegion({ region, ...source.standingOf(region), failure, report: null });
     };
     watchConditions(daemon, "global", () => ({ regions: regions().map(factsOf) }));
+    watchDownApps(daemon, countAfterScrapes(source));
     addFleetRoutes(routes, { data, isPageOn: config.ui.enabled });
     serve(routes, API.getFleetOverview, async () => await (await data()).fleet());
   },
@@ -45,7 +47,7 @@ export const globalPage: Feature<GlobalContext, typeof sections> = {
 
 export const regionalPage: Feature<RegionalContext, typeof sections> = {
   sections,
-  start({ daemon, routes, knownHurt, standalone, routers = () => [] }, config) {
+  start({ daemon, routes, view, knownHurt, standalone, routers = () => [] }, config) {
     const { name: region } = daemon.store.cluster;
     const own = overviewOf(daemon, routers);
     const { reporter, restorePoints } = own;
@@ -56,9 +58,13 @@ export const regionalPage: Feature<RegionalContext, typeof sections> = {
     serve(routes, API.listRestorePoints, async () => await (await restorePoints()).list(region));
     serve(routes, API.previewRestore, async (c) => await (await restorePoints()).preview(region, c.req.param("id")));
     if (standalone === undefined) return;
+    watchDownApps(daemon, () => {
+      const unhealthy = standalone.isStandalone() ? knownHurt?.() : undefined;
+      return unhealthy && Object.values(unhealthy.byCause).flat().length;
+    });
     const loaded = lazy(async () => {
       const source = (await import("./standalone-source.js")).standaloneSource(daemon, standalone);
-      return { map: source.map, data: new (await import("./page-data.js")).PageData({ ...source, own }) };
+      return { map: source.map, data: new (await import("./page-data.js")).PageData({ ...source, own, view }) };
     });
     addFleetRoutes(routes, {
       isPageOn: config.ui.enabled,

@@ -2,18 +2,20 @@
  * Finds the fleet's hurt apps when somebody asks. Each region lists its own, and the index tells whether another region serves them.
  * Nothing is written to the index, and no app is followed.
  */
-import { API, type GivenAnswer, HURT_APPS_MAX } from "@patina/contract";
+import { API, type GivenAnswer, type HEALTH_FILTERS, HURT_APPS_MAX } from "@patina/contract";
 import { type AppPlace, type AppState, appStateOf, AppTally, type HurtApps } from "@patina/health";
 import { Slices } from "@patina/system";
 import { LRUCache } from "lru-cache";
 import type { RegionHurtApps } from "./documents.js";
+import type { Emptied, FleetEmptied } from "./fleet-emptied.js";
 import type { FleetSource } from "./fleet-source.js";
 import { Latest } from "./latest.js";
+import { APPS_PER_TURN, COUNT_EVERY_MS, inTurns, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
 
 type Page = GivenAnswer<typeof API.listAppHealth>;
 
 export interface AppsQuestion {
-  readonly health: "down" | "hurt" | undefined;
+  readonly health: (typeof HEALTH_FILTERS)[number] | undefined;
   /** In lower case. */
   readonly contains: string;
   readonly app: string | undefined;
@@ -25,6 +27,8 @@ export interface AppsQuestion {
 export interface FleetAppsParts extends Pick<FleetSource, "map" | "mapped" | "agents" | "index"> {
   /** Whether the region does not answer. */
   readonly isSilent: (region: string) => Promise<boolean>;
+  /** Without this, the regions' histories are not read. */
+  readonly emptied?: FleetEmptied;
 }
 
 interface Counted {
@@ -34,23 +38,17 @@ interface Counted {
   /** Both in the order of names. */
   readonly down: readonly string[];
   readonly degraded: readonly string[];
+  readonly emptied?: Emptied["apps"] | undefined;
 }
 
-const EVERY_MS = 1000;
-/** A slower region counts with its last answer, if that is recent enough, and otherwise as uncounted. */
-const REGION_PATIENCE_MS = 1300;
-const RECENT_MS = 10_000;
-/** So many apps are handled between two other answers. */
-const APPS_PER_TURN = 500;
 /** The walk for the apps of silent regions ends after so many names of the index. */
 const WALKED_MAX = 500_000;
 /** A silent region's part of the index hardly changes. */
 const WALK_KEPT_MS = 10_000;
-const REGIONS_MAX = 1000;
 
 export class FleetApps {
   readonly #parts: FleetAppsParts;
-  readonly #counted = new Latest(async () => this.#count(), EVERY_MS);
+  readonly #counted = new Latest(async () => this.#count(), COUNT_EVERY_MS);
   readonly #answers = new LRUCache<string, Latest<RegionHurtApps | undefined>>({ max: REGIONS_MAX });
   readonly #walks = new LRUCache<string, Promise<Map<string, RegionHurtApps>>>({ max: 1, ttl: WALK_KEPT_MS });
 
@@ -71,13 +69,16 @@ export class FleetApps {
     const names = only === undefined ? await this.#namesFor(question, counted) : [only];
     const apps = names.slice(0, limit).map((app) => {
       const regions = this.#placesOf(app, counted.causes);
-      return { app, health: appStateOf(regions, counted.hurt.uncounted), regions };
+      const emptied = counted.emptied?.get(app);
+      // The index may still list an emptied app as serving.
+      const health = emptied === undefined ? appStateOf(regions, counted.hurt.uncounted) : "standby";
+      return { app, health, regions, emptied };
     });
     const next = names.length > limit ? (apps.at(-1)?.app ?? null) : null;
     return {
       total: this.#parts.map.size,
       hurt: counted.hurt,
-      apps: apps.filter(({ regions }) => regions.length > 0),
+      apps: apps.filter(({ regions }) => regions.length > 0 || question.health === "emptied"),
       next,
     };
   }
@@ -98,9 +99,10 @@ export class FleetApps {
   /** One more than the limit, if there are so many. */
   async #namesFor(
     { health, contains, isByName, limit, after }: AppsQuestion,
-    { down, degraded }: Counted,
+    { down, degraded, emptied }: Counted,
   ): Promise<string[]> {
-    const hurt = health === "down" ? down : [...down, ...degraded];
+    const unhealthy = health === "down" ? down : [...down, ...degraded];
+    const hurt = health === "emptied" ? [...(emptied?.keys() ?? [])] : unhealthy;
     const isWanted = (app: string): boolean => app.toLowerCase().includes(contains);
     if (health !== undefined && isByName)
       return hurt
@@ -132,7 +134,7 @@ export class FleetApps {
   }
 
   async #count(): Promise<Counted> {
-    const lists = await this.#lists();
+    const [lists] = await Promise.all([this.#lists(), this.#parts.emptied?.refresh()]);
     const uncounted = [...lists].flatMap(([region, list]) =>
       list?.isWhole === true && this.#parts.index.isLoaded ? [] : region,
     );
@@ -157,8 +159,14 @@ export class FleetApps {
       kind?.tally.add(app, places);
       kind?.names.push(app);
     });
-    const hurt = { down: down.tally.apps, degraded: degraded.tally.apps, uncounted };
-    return { hurt, causes, down: down.names, degraded: degraded.names };
+    const emptied = await this.#parts.emptied?.find(names);
+    const hurt = {
+      down: down.tally.apps,
+      degraded: degraded.tally.apps,
+      ...(emptied && { emptied: emptied.summary }),
+      uncounted,
+    };
+    return { hurt, causes, down: down.names, degraded: degraded.names, emptied: emptied?.apps };
   }
 
   /** By region. Undefined for one that has not said. */
@@ -167,7 +175,7 @@ export class FleetApps {
     const silent: string[] = [];
     const asked = mapped().map(async (region) => {
       const ask = async () => agents.ask(region, async (client) => client.call(API.listHurtApps));
-      const answer = this.#answers.get(region) ?? new Latest(ask, EVERY_MS);
+      const answer = this.#answers.get(region) ?? new Latest(ask, COUNT_EVERY_MS);
       this.#answers.set(region, answer);
       const answered = answer.refresh(REGION_PATIENCE_MS);
       if (await isSilent(region)) silent.push(region);
@@ -211,13 +219,5 @@ export class FleetApps {
       if (cause !== undefined) places.set(region, { region, class: places.get(region)?.class ?? "serving", cause });
     }
     return [...places.values()];
-  }
-}
-
-async function inTurns(apps: readonly string[], work: (app: string) => void): Promise<void> {
-  const slices = new Slices();
-  for (const [at, app] of apps.entries()) {
-    if (at % APPS_PER_TURN === APPS_PER_TURN - 1) await slices.next();
-    work(app);
   }
 }

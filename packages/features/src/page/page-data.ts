@@ -4,6 +4,7 @@ import type { PatinaClient } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { systemNow } from "@patina/system";
+import type { View } from "@patina/view";
 import { LRUCache } from "lru-cache";
 import type {
   ClusterReport,
@@ -15,12 +16,14 @@ import type {
   WorkerReport,
 } from "./documents.js";
 import { FleetApps } from "./fleet-apps.js";
+import { FleetEmptied } from "./fleet-emptied.js";
 import type { FleetSource } from "./fleet-source.js";
 import { Latest } from "./latest.js";
 import type { Overview } from "./overview.js";
 
 export interface PageParts extends FleetSource {
   readonly own: Overview;
+  readonly view: View;
 }
 
 const REPORT_EVERY_MS = 1000;
@@ -46,10 +49,8 @@ export class PageData {
 
   constructor(parts: PageParts) {
     this.#parts = parts;
-    this.apps = new FleetApps({
-      ...parts,
-      isSilent: async (region) => (await this.#reportOf(region, false)).failure !== null,
-    });
+    const isSilent = async (region: string): Promise<boolean> => (await this.#reportOf(region, false)).failure !== null;
+    this.apps = new FleetApps({ ...parts, isSilent, emptied: new FleetEmptied({ ...parts, isSilent }) });
   }
 
   async fleet(): Promise<FleetOverview> {

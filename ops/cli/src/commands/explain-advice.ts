@@ -1,0 +1,209 @@
+/** Decides the first and the last lines of `patina apps explain`: the verdict, and the command to run next. */
+import { printable } from "@patina/base";
+import {
+  countEffect,
+  defaultEndpointRules,
+  DEPLOY_PAUSE_MS,
+  effectOnEndpoint,
+  type HistoryChange,
+  lastDisruption,
+  NONE_CHANGED,
+  startedStateOf,
+} from "@patina/endpoints";
+import { ago, causeText, changedText, count, shellWord } from "@patina/health";
+import type { Explained } from "./explain-facts.js";
+import { sqlWord } from "./suggestions.js";
+
+export interface NextStep {
+  readonly advice: string;
+  readonly command?: string;
+}
+
+export interface Advice {
+  readonly state: "up" | "degraded" | "down" | "empty" | "absent" | "unknown";
+  readonly summary: string;
+  readonly next: readonly NextStep[];
+}
+
+/** Changes in one region that took endpoints away, or gave them new addresses. */
+interface Disruption {
+  readonly region: string;
+  readonly text: string;
+  readonly isSuspect: boolean;
+  readonly undo: NextStep;
+}
+
+const NAMED_MAX = 3;
+/** An older change is unlikely to be the reason why somebody asks about an app that has endpoints. */
+const SUSPECT_FOR_MS = 3_600_000;
+
+export function adviseOn(facts: Explained, nowMs: number, tag?: string): Advice {
+  const causes = causesOf(facts);
+  const disruptions = facts.regions.flatMap((it) => disruptionIn(facts, it, nowMs) ?? []);
+  const [state, summary] = verdictOf(facts, causes, disruptions, tag);
+  const suspects = disruptions.filter(({ isSuspect }) => isSuspect || (state === "empty" && tag === undefined));
+  const remedies = causes.map(remedyFor);
+  if (facts.verdict.missing.length > 0 || state === "unknown") remedies.push(CHECK_FLEET);
+  const distinct = new Map(remedies.map((it) => [it.command ?? it.advice, it]));
+  const next = [...[...distinct.values()].slice(0, NAMED_MAX), ...suspects.map(({ undo }) => undo)];
+  return { state, summary, next: next.length > 0 ? next : [generalStep(facts, state)] };
+}
+
+/** Whether the region has not answered, so that its machines are only known from earlier. */
+export function isUnreachableRegion({ regions }: Explained, name: string): boolean {
+  return regions.some(({ region, says }) => region === name && says === null);
+}
+
+/** The machines that are meant to serve, and do not. */
+function causesOf({ regions }: Explained) {
+  return regions.flatMap(({ region, says }) =>
+    (says?.not_passing_machines ?? []).flatMap(({ cause, worker }) =>
+      cause === undefined || cause === "passing" ? [] : { region, cause, worker },
+    ),
+  );
+}
+
+function verdictOf(
+  facts: Explained,
+  causes: ReturnType<typeof causesOf>,
+  disruptions: readonly Disruption[],
+  tag: string | undefined,
+): readonly [Advice["state"], string] {
+  const { endpoints, verdict, regions } = facts;
+  const app = printable(facts.app);
+  const healthy = endpoints.filter((it) => it.health === "passing" && !isUnreachableRegion(facts, it.region));
+  const unreachable = [...endpoints, ...verdict.missing].filter((it) => isUnreachableRegion(facts, it.region));
+  const why = listed(
+    [
+      ...unreachable.map(({ region }) => `${region} does not answer`),
+      ...causes.map(({ region, cause }) => `in ${region}, ${causeText(cause)}`),
+    ],
+    "; ",
+  );
+  const because = why === "" ? "" : ` (${why})`;
+  if (healthy.length > 0) {
+    const has = `${count(healthy.length, "endpoint")} in ${listed(healthy.map(({ region }) => region))}`;
+    const lost = [...unreachable, ...causes].some(({ region }) => !healthy.some((it) => it.region === region));
+    if (lost) return ["degraded", `${app} is degraded${because}. It still has ${has}.`];
+    return ["up", `${app} has ${has}.${why === "" ? "" : ` Other machines get no traffic${because}.`}`];
+  }
+  if (endpoints.length > 0) {
+    const returned = `Lookups return ${count(endpoints.length, "last known endpoint")}, which may still be running`;
+    return ["down", `${app} may be down${because}. ${returned}.`];
+  }
+  if (tag !== undefined && verdict.result === "found")
+    return ["empty", `${app} has no endpoints with the tag ${printable(tag)}${because}.`];
+  if (causes.length > 0) return ["down", `${app} is down${because}. Lookups return no endpoints.`];
+  const accounts = regions.flatMap(({ says }) => says ?? []);
+  const usable = accounts.filter((it) => it.class === "serving" && it.machines > (it.not_passing ?? 0));
+  if (usable.length > 0 && verdict.result !== "found") {
+    const where = listed(usable.map(({ region }) => region));
+    return ["unknown", `${app} runs in ${where}, but lookups from other regions do not find it.`];
+  }
+  if (disruptions.length > 0 && why === "")
+    return [
+      "empty",
+      `${app} has no endpoints: ${listed(
+        disruptions.map(({ text }) => text),
+        "; ",
+      )}.`,
+    ];
+  if (verdict.result === "unknown" || why !== "") return ["unknown", `Patina cannot tell where ${app} runs${because}.`];
+  if (accounts.some(({ machines }) => machines > 0))
+    return ["empty", `${app} has machines, but none of them is an endpoint.`];
+  return ["absent", `No region has an app named ${app}.`];
+}
+
+function disruptionIn(
+  facts: Explained,
+  { region, says }: Explained["regions"][number],
+  nowMs: number,
+): Disruption | undefined {
+  // Agents of 0.4.0 do not send their rule.
+  const started =
+    says?.started_state === undefined ? startedStateOf(defaultEndpointRules) : (says.started_state ?? undefined);
+  const changes = facts.history.changes.filter((it) => it.region === region);
+  // A registrar stops a machine whose check fails. That is a fault of the service, which no undo repairs.
+  const failing = new Set(says?.not_passing_machines?.flatMap(({ id, cause }) => (cause === "failed-check" ? id : [])));
+  const run = lastDisruption(changes, started);
+  const [last, first] = [run[0], run.at(-1)];
+  if (last === undefined || first === undefined || failing.has(last.id)) return undefined;
+  const machines = run.reduce((sum, it) => countEffect(sum, effectOnEndpoint(it, started)), NONE_CHANGED);
+  const agoMs = nowMs - Date.parse(last.at);
+  const isCutOff = facts.history.more && first === changes.at(-1);
+  const text = `${isCutOff ? "at least " : ""}${changedText(machines)} in ${region} ${ago(agoMs)}`;
+  // A rolling deploy ends by removing old machines, and a move by removing the machine from its former region.
+  const isReplaced = facts.history.changes.some(
+    (it) =>
+      effectOnEndpoint(it, started) === "added" &&
+      !run.some(({ id }) => id === it.id && it.region === region) &&
+      Math.abs(Date.parse(it.at) - Date.parse(first.at)) <= DEPLOY_PAUSE_MS,
+  );
+  const isSuspect = agoMs <= SUSPECT_FOR_MS && (machines.addressChanged > 0 || !isReplaced);
+  const ids = new Set(run.map(({ id }) => id));
+  const span = { region, from: first.at, until: changes.find(({ id }) => ids.has(id))?.at ?? last.at };
+  const command = undoCommand(facts.app, says?.app_column, span);
+  const caveats = [
+    "An undo restores rows, and does not start machines.",
+    run.some(looksManaged) && "It skips rows of a running registrar or scheduler, so deploy those again instead.",
+    says?.app_column !== undefined && "Without --where, it also covers other apps that changed at the same time.",
+    isCutOff && "The history is too long to show when the change began, so you may need an earlier --to.",
+  ];
+  const advice = [`If the last change (${text}) was a mistake, preview its undo.`, ...caveats]
+    .filter(Boolean)
+    .join("\n");
+  return { region, text, isSuspect, undo: { advice, command } };
+}
+
+/** `--to` is just before the first change, so that the checkpoint cannot contain it. `--until` keeps all later writes. */
+function undoCommand(
+  app: string,
+  column: string | undefined,
+  span: Record<"region" | "from" | "until", string>,
+): string {
+  const to = new Date(Date.parse(span.from) - 1).toISOString();
+  const name = column === "app" ? column : `[${column}]`;
+  const where = column === undefined ? "" : ` --where ${sqlWord(`${name} = '${app.replaceAll("'", "''")}'`)}`;
+  return `patina region undo --region ${span.region} --to ${to} --until ${span.until}${where} --dry-run`;
+}
+
+/** Leases cover ids that begin with `WORKER/NAME/`, or with `k8s/` for pods. */
+function looksManaged({ id, from }: HistoryChange): boolean {
+  return id.startsWith(`${from?.worker || "k8s"}/`);
+}
+
+const CHECK_FLEET: NextStep = { advice: "See which part of the fleet has failed.", command: "patina status" };
+
+function remedyFor({ region, cause, worker }: ReturnType<typeof causesOf>[number]): NextStep {
+  const origin = "`patina status` shows who ordered it and why.";
+  if (cause === "region-drained")
+    return {
+      advice: `End the drain if it is no longer needed. ${origin}`,
+      command: `patina region resume --region ${region}`,
+    };
+  if (cause === "drained" && worker !== undefined) {
+    const command = `patina workers resume ${shellWord(worker)} --region ${region}`;
+    return { advice: `End the drain if it is no longer needed. ${origin}`, command };
+  }
+  if (cause === "failed-check")
+    return { advice: "Fix the service or its health check. Traffic returns as soon as the check passes." };
+  return cause === "invalid-address" ? { advice: "Write each machine's address as HOST or HOST:PORT." } : CHECK_FLEET;
+}
+
+function generalStep({ app }: Explained, state: Advice["state"]): NextStep {
+  if (state === "absent")
+    return { advice: "Check the spelling. App names are case-sensitive.", command: "patina apps list" };
+  const command = `patina apps history --since 7d ${app.startsWith("-") ? "-- " : ""}${shellWord(app)}`;
+  if (state === "up")
+    return {
+      advice: "Patina sees no fault. If requests fail, test the addresses above, and review the changes.",
+      command,
+    };
+  return { advice: "Only started machines with an address get traffic. Start one, or review the changes.", command };
+}
+
+function listed(texts: readonly string[], separator = ", "): string {
+  const distinct = [...new Set(texts)];
+  const more = distinct.length - NAMED_MAX;
+  return [...distinct.slice(0, NAMED_MAX), ...(more > 0 ? [`and ${more} more`] : [])].join(separator);
+}

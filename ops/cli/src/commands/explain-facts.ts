@@ -1,0 +1,99 @@
+/** Gathers what `patina apps explain` shows: the endpoint list, each region's own account of the app, and the app's history. */
+import type { PatinaClient } from "@patina/api/client";
+import { AppError, appNameProblem, asAppError, messageOf } from "@patina/base";
+import { type Answer, API, HISTORY_PAGE } from "@patina/contract";
+import { type Endpoint, type History, mergeHistories } from "@patina/endpoints";
+import { findRouter, type Fleet } from "@patina/operator";
+import { note } from "../output.js";
+import { askJournals, hasNoGaps } from "./ask-journals.js";
+import { type Resolving, resolvingAgent } from "./resolving-agent.js";
+
+type Tiers = Answer<typeof API.explain>;
+
+export interface Explained extends Tiers {
+  readonly shares: Answer<typeof API.getShares> | undefined;
+  /** What a lookup returns. */
+  readonly endpoints: readonly Endpoint[];
+  readonly history: History;
+  readonly answered_by: "router" | "worker";
+}
+
+export interface ExplainQuestion {
+  readonly near?: string | undefined;
+  readonly tag?: string | undefined;
+}
+
+export const HISTORY_DAYS = 7;
+const TIMEOUT_MS = 10_000;
+
+export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: ExplainQuestion): Promise<Explained> {
+  const resolving = await withRouter(fleet, await resolvingAgent(fleet, app, near));
+  const { agent, kind, doubt } = resolving;
+  const asked = { path: { app }, timeoutMs: TIMEOUT_MS };
+  // A name that cannot be published has no endpoint list, and the regions' accounts say why.
+  const hasList = appNameProblem(app) === undefined;
+  const [tiers, shares, list, history] = await Promise.all([
+    kind === "routers" ? agent.call(API.explain, asked) : tiersAtWorkers(resolving, app),
+    hasList ? agent.call(API.getShares, { ...asked, query: { near, tag } }) : undefined,
+    hasList ? agent.call(API.getEndpoints, { ...asked, query: { near, tag } }) : undefined,
+    historyOf(fleet, resolving, app),
+  ]);
+  if (doubt !== undefined) note(`Only the machines of this worker's region are explained, because ${doubt.message}.`);
+  const answeredBy = kind === "routers" ? "router" : "worker";
+  return { ...tiers, shares, endpoints: list?.endpoints ?? [], history, answered_by: answeredBy };
+}
+
+/** A router explains more, and a caller that needs a tunnel to a worker may still reach one. */
+async function withRouter(fleet: Fleet, resolving: Resolving): Promise<Resolving> {
+  if (resolving.kind !== "workers" || resolving.workers !== undefined) return resolving;
+  const router = await findRouter(fleet).catch(() => undefined);
+  return router === undefined ? resolving : { kind: "routers", agent: router, agents: fleet.global };
+}
+
+/** Gives the workers' accounts the form of a router's explanation. There is no index, and no heartbeat to judge. */
+async function tiersAtWorkers({ agent, workers = new Map() }: Resolving, app: string): Promise<Tiers> {
+  const ask = async (worker: PatinaClient) =>
+    worker.call(API.explainInRegion, { path: { app }, timeoutMs: TIMEOUT_MS });
+  const others = [...workers].filter(([, worker]) => worker !== agent);
+  const [own, { result, complete, missing, regions }, ...accounts] = await Promise.all([
+    ask(agent),
+    agent.call(API.getPlacement, { path: { app }, query: { everywhere: true } }),
+    ...others.map(async ([region, worker]) =>
+      accountOf(region, worker instanceof AppError ? worker : await ask(worker).catch(asAppError)),
+    ),
+  ]);
+  const { region, node, synced, peers } = own;
+  const asks = [...new Set([region, ...regions.map((it) => it.region)])];
+  return {
+    app,
+    verdict: { result, complete, missing },
+    router: { node, synced, peers, index: [], map: [], asks, quarantine: [] },
+    regions: [accountOf(region, own), ...accounts],
+  };
+}
+
+function accountOf(region: string, says: Answer<typeof API.explainInRegion> | AppError): Tiers["regions"][number] {
+  const unmeasured = { region, ageMs: 0, rttMs: null };
+  return says instanceof AppError
+    ? { ...unmeasured, generation: null, grade: "stale", circuit: "open", says: null, problem: says.message }
+    : { ...unmeasured, generation: says.generation, grade: "fresh", circuit: "closed", says };
+}
+
+/** Never throws, because the rest of the explanation is useful without the history. */
+async function historyOf(fleet: Fleet, { agent, kind, workers }: Resolving, app: string): Promise<History> {
+  const query = { since: `${HISTORY_DAYS}d`, limit: String(HISTORY_PAGE.max) };
+  const ask = async (client: PatinaClient): Promise<History> => client.history(app, query, TIMEOUT_MS);
+  const missing = (region: string, thrown: unknown): History => {
+    return { changes: [], regions: [], missing: [{ region, reason: messageOf(thrown) }], more: false };
+  };
+  if (workers === undefined) {
+    const asked = kind === "standalone" ? askJournals(fleet, ask, hasNoGaps) : ask(agent);
+    return asked.catch((thrown: unknown) => missing("the fleet", thrown));
+  }
+  const parts = [...workers].map(async ([region, worker]) =>
+    worker instanceof AppError
+      ? missing(region, worker)
+      : ask(worker).catch((thrown: unknown) => missing(region, thrown)),
+  );
+  return mergeHistories(await Promise.all(parts), HISTORY_PAGE.max);
+}

@@ -1,0 +1,117 @@
+/** Lays out `patina apps explain` for somebody on call: the verdict, the endpoints, the latest changes, and what to do next. */
+import { changeText, type Endpoint, formatAddress } from "@patina/endpoints";
+import { ago, duration } from "@patina/health";
+import { pc } from "../colours.js";
+import { renderTable } from "../output.js";
+import { type Advice, isUnreachableRegion } from "./explain-advice.js";
+import { type Explained, type ExplainQuestion, HISTORY_DAYS } from "./explain-facts.js";
+import { hasIndexFault, indexText } from "./explain-index.js";
+import { beforeAndAfter } from "./history.js";
+
+export interface Layout extends ExplainQuestion {
+  readonly verbose?: boolean;
+}
+
+export const CHANGES_SHOWN = 5;
+const MACHINES_SHOWN = { usual: 10, verbose: 100 };
+const COLOURS = { up: String, degraded: pc.yellow, down: pc.red, empty: pc.red, absent: pc.yellow, unknown: pc.yellow };
+
+/** By what watches an endpoint: what the reader can conclude from its being listed. */
+const WATCHERS = {
+  nothing:
+    "Nothing checks the endpoints marked `nothing`: Patina returns them even if the address is wrong or the service has crashed.",
+  registrar:
+    "A registrar runs the health checks that the service defines. A service without checks always counts as healthy.",
+  scheduler: "The scheduler's lease shows only that the scheduler is running. Patina does not test these addresses.",
+  kubernetes: "Pods are listed while Kubernetes reports them as ready.",
+  unknown: undefined,
+};
+
+export function explainText(facts: Explained, advice: Advice, layout: Layout, nowMs: number): string {
+  const shownMax = MACHINES_SHOWN[layout.verbose === true ? "verbose" : "usual"];
+  const gaps = facts.verdict.missing.map(({ region, reason }) => `${pc.yellow("missing")} ${region}: ${reason}\n`);
+  const steps = advice.next.map(
+    ({ advice: text, command }) => `${text}\n${command === undefined ? "" : `  ${command}\n`}`,
+  );
+  return [
+    `${pc.bold(COLOURS[advice.state](advice.summary))}\n${gaps.join("")}`,
+    section("Endpoints", endpointsText(facts, shownMax)),
+    section("Unhealthy or stopped machines", excludedText(facts, shownMax)),
+    section("Traffic split", splitText(facts, layout)),
+    section("Latest changes", changesText(facts, nowMs)),
+    layout.verbose === true || hasIndexFault(facts, nowMs) ? indexText(facts) : "",
+    section("What to do next", steps.join("")),
+  ]
+    .filter((part) => part !== "")
+    .join("\n");
+}
+
+function section(title: string, body: string): string {
+  return body === "" ? "" : `${pc.bold(title)}\n${body}`;
+}
+
+function tableOfSome(head: readonly string[], rows: readonly (readonly unknown[])[], total: number): string {
+  if (total === 0) return "";
+  return renderTable(head, rows) + (total > rows.length ? pc.dim(`and ${total - rows.length} more\n`) : "");
+}
+
+function endpointsText(facts: Explained, shownMax: number): string {
+  const watcherOf = ({ id, region }: Endpoint): keyof typeof WATCHERS => {
+    const leases = facts.regions.find((it) => it.region === region)?.says?.leases;
+    return leases === undefined ? "unknown" : (leases.find(({ prefix }) => id.startsWith(prefix))?.holder ?? "nothing");
+  };
+  const shown = facts.endpoints.slice(0, shownMax);
+  const rows = shown.map((it) => {
+    const isCurrent = it.health === "passing" && !isUnreachableRegion(facts, it.region);
+    const address = formatAddress(it.host, it.port) + (isCurrent ? "" : pc.yellow(" (last known)"));
+    return [it.region, it.id, address, it.worker, watcherOf(it)];
+  });
+  const meanings = [...new Set(shown.map(watcherOf))].flatMap((it) => WATCHERS[it] ?? []);
+  const table = tableOfSome(["region", "machine", "address", "worker", "checked by"], rows, facts.endpoints.length);
+  return table + meanings.map((text) => `${text}\n`).join("");
+}
+
+/** Machines with a fault come before those that were stopped on purpose. */
+function excludedText({ regions }: Explained, shownMax: number): string {
+  const rows = regions
+    .flatMap(({ region, says }) => (says?.not_passing_machines ?? []).map((it) => ({ region, ...it })))
+    .sort((a, b) => Number(a.cause === undefined) - Number(b.cause === undefined))
+    .slice(0, shownMax)
+    .map(({ region, address, id, why }) => [region, id, address, why]);
+  const total = regions.reduce((sum, { says }) => sum + (says?.not_passing ?? 0), 0);
+  return tableOfSome(["region", "machine", "address", "reason"], rows, total);
+}
+
+/** An app in one region with equal weights has no split worth showing, unless the caller has asked about it. */
+function splitText(facts: Explained, { near, tag, verbose }: Layout): string {
+  const { regions = [], machines = [] } = facts.shares ?? {};
+  const isWeighted = machines.some(({ weight }) => weight !== 1);
+  const isWanted = (near ?? tag ?? verbose) !== undefined || isWeighted || (regions.length > 1 && machines.length > 0);
+  if (!isWanted || regions.length === 0) return "";
+  const percent = (share: number): string => `${Number((100 * share).toPrecision(3))} %`;
+  const ofRegions = regions.map(({ region, passing, counted, share, why }) => {
+    const healthy = isUnreachableRegion(facts, region) ? "unknown" : `${passing} of ${counted}`;
+    return [region, healthy, percent(share), why];
+  });
+  const ofMachines = machines.map(({ region, id, weight, share }) => [region, id, weight, percent(share)]);
+  return [
+    renderTable(["region", "healthy", "share", "reason"], ofRegions),
+    ...(isWeighted ? [renderTable(["region", "machine", "weight", "share"], ofMachines)] : []),
+  ].join("\n");
+}
+
+function changesText({ history: { changes, regions, missing } }: Explained, nowMs: number): string {
+  const rows = changes.slice(0, CHANGES_SHOWN).map((it) => {
+    const when = `${it.at.replace(/\.\d+Z$/, "Z")} (${ago(nowMs - Date.parse(it.at))})`;
+    return [when, it.region, it.id, changeText(it), beforeAndAfter(it, "address")];
+  });
+  const sinceMs = Math.max(nowMs - HISTORY_DAYS * 86_400_000, ...regions.map((it) => Date.parse(it.complete_since)));
+  const where = missing.length === 0 ? "" : " in the other regions";
+  return [
+    tableOfSome(["when", "region", "machine", "change", "address"], rows, changes.length),
+    ...missing.map(({ region, reason }) => `The history of ${region} is unavailable: ${reason}\n`),
+    rows.length === 0 && regions.length > 0
+      ? `No change was recorded${where} in the past ${duration(nowMs - sinceMs)}.\n`
+      : "",
+  ].join("");
+}

@@ -1,0 +1,67 @@
+/** Interprets an app's history: which changes took an endpoint away or redirected it, and which of them belong together. */
+import { parseAddress } from "./address.js";
+import type { HistoryChange, MachineState } from "./history.js";
+import type { EndpointRules } from "./judge.js";
+
+/** Changes of one app with shorter pauses between them count as one deploy. */
+export const DEPLOY_PAUSE_MS = 120_000;
+
+export type EndpointEffect = "added" | "deleted" | "stopped" | "address-changed";
+
+/** The state that `endpoints.only` requires, if it requires one. The history does not record the other columns of that rule. */
+export function startedStateOf({ only }: EndpointRules): string | undefined {
+  return Object.entries(only).find(([column]) => column.toLowerCase() === "state")?.[1];
+}
+
+/** Whether the row itself asks for traffic. The history records an empty state for a table without that column. */
+export function isEndpoint(machine: MachineState | null, startedState: string | undefined): boolean {
+  if (machine === null) return false;
+  const isStarted = startedState === undefined || machine.state === startedState || machine.state === "";
+  return isStarted && parseAddress(machine.address) !== undefined;
+}
+
+/** Undefined if callers saw no difference, as when a stopped machine is deleted. */
+export function effectOnEndpoint(
+  { from, to }: Pick<HistoryChange, "from" | "to">,
+  startedState: string | undefined,
+): EndpointEffect | undefined {
+  if (!isEndpoint(from, startedState)) return isEndpoint(to, startedState) ? "added" : undefined;
+  if (to === null) return "deleted";
+  if (to.state !== from?.state && !isEndpoint(to, startedState)) return "stopped";
+  return to.address === from?.address ? undefined : "address-changed";
+}
+
+/** The machines that a deploy or a mistake has affected, by what happened to them. */
+export interface ChangedMachines {
+  readonly deleted: number;
+  readonly stopped: number;
+  readonly addressChanged: number;
+}
+
+export const NONE_CHANGED: ChangedMachines = { deleted: 0, stopped: 0, addressChanged: 0 };
+
+export function countEffect(before: ChangedMachines, effect: EndpointEffect | undefined): ChangedMachines {
+  return {
+    deleted: before.deleted + Number(effect === "deleted"),
+    stopped: before.stopped + Number(effect === "stopped"),
+    addressChanged: before.addressChanged + Number(effect === "address-changed"),
+  };
+}
+
+/**
+ * The latest run of changes that removed or redirected endpoints, from one region's changes with the newest first. The run begins after
+ * the last endpoint was added, so that reverting it keeps the deploy before it. Empty if an endpoint was added last.
+ */
+export function lastDisruption(changes: readonly HistoryChange[], startedState: string | undefined): HistoryChange[] {
+  const run: HistoryChange[] = [];
+  const machines = new Set<string>();
+  for (const change of changes) {
+    const effect = effectOnEndpoint(change, startedState);
+    if (effect === undefined) continue;
+    const pauseMs = Date.parse(run.at(-1)?.at ?? change.at) - Date.parse(change.at);
+    if (effect === "added" || pauseMs > DEPLOY_PAUSE_MS || machines.has(change.id)) break;
+    run.push(change);
+    machines.add(change.id);
+  }
+  return run;
+}

@@ -1,0 +1,132 @@
+/**
+ * Finds the apps of this region that have recently lost their last endpoint. It reads the journal only when somebody asks, and then
+ * only the changes since the previous question, so writes pay nothing for it.
+ */
+import { appNameProblem } from "@patina/base";
+import { type Answer, type Api, EMPTIED_APPS_MAX } from "@patina/contract";
+import {
+  type ChangedMachines,
+  countEffect,
+  DEPLOY_PAUSE_MS,
+  effectOnEndpoint,
+  isEndpoint,
+  NONE_CHANGED,
+} from "@patina/endpoints";
+import { EMPTIED_SHOWN_MS } from "@patina/health";
+import { Slices } from "@patina/system";
+import type { AppChange, HistoryJournal } from "./journal.js";
+
+export interface EmptiedOptions {
+  readonly startedState: string | undefined;
+  readonly isInDemand: (app: string) => boolean;
+}
+
+const LIMITS = { changesPerQuestion: 100_000, changesPerStep: 500, apps: EMPTIED_APPS_MAX };
+/** After a shorter gap, an agent still learns the true time of every deletion that it has missed. */
+const HARMLESS_GAP_MS = 180_000;
+
+interface Loss {
+  readonly machines: ChangedMachines;
+  readonly atMs: number;
+  /** Undefined until the app's remaining machines have been looked up. */
+  isEmptied?: boolean;
+}
+
+export class EmptiedAppFinder {
+  readonly #journal: HistoryJournal;
+  readonly #options: EmptiedOptions;
+  readonly #limits: typeof LIMITS;
+  /** Apps that have lost an endpoint and gained none since, in the order in which that was read. */
+  readonly #losses = new Map<string, Loss>();
+  #readUpTo = 0;
+  #lastRead: string | undefined;
+  /** Because of a limit, losses up to this time may be missing. */
+  #incompleteUntilMs = -Infinity;
+  #reading: Promise<void> | undefined;
+
+  constructor(journal: HistoryJournal, options: EmptiedOptions, limits = LIMITS) {
+    this.#journal = journal;
+    this.#options = options;
+    this.#limits = limits;
+  }
+
+  async find(nowMs: number): Promise<Answer<Api["listEmptiedApps"]>> {
+    const sinceMs = nowMs - EMPTIED_SHOWN_MS;
+    await (this.#reading ??= this.#catchUp(sinceMs).finally(() => (this.#reading = undefined)));
+    const apps = [];
+    for (const [app, { machines, atMs, isEmptied }] of this.#losses) {
+      if (atMs < sinceMs) this.#losses.delete(app);
+      else if (isEmptied === true)
+        apps.push({ app, agoMs: Math.max(0, nowMs - atMs), inDemand: this.#options.isInDemand(app), ...machines });
+    }
+    const gap = this.#journal.gaps().findLast(({ from, to }) => to - from > HARMLESS_GAP_MS);
+    const coveredMs = nowMs - Math.max(sinceMs, this.#journal.completeSinceMs, gap?.to ?? 0);
+    return { apps, isWhole: this.#incompleteUntilMs < sinceMs, coveredMs };
+  }
+
+  async #catchUp(sinceMs: number): Promise<void> {
+    const { changesPerQuestion, changesPerStep } = this.#limits;
+    const slices = new Slices();
+    const { first, last } = this.#journal.sequence;
+    // The journal uses its numbers again after it has dropped unsaved changes, or has pruned all of them.
+    if (this.#changeAt(this.#readUpTo) !== this.#lastRead) {
+      this.#losses.clear();
+      this.#readUpTo = 0;
+    }
+    const start = Math.max(first, this.#readUpTo + 1, last - changesPerQuestion + 1);
+    if (start > this.#readUpTo + 1) this.#skipTo(start, sinceMs);
+    for (let from = start; from <= last; from += changesPerStep) {
+      const to = Math.min(last, from + changesPerStep - 1);
+      for (const change of this.#journal.changesOfAll(sinceMs, from, to).reverse()) this.#add(change);
+      [this.#readUpTo, this.#lastRead] = [to, this.#changeAt(to)];
+      await slices.next();
+    }
+    let rowsRead = 0;
+    for (const [app, loss] of this.#losses) {
+      if (loss.isEmptied !== undefined) continue;
+      loss.isEmptied = true;
+      for (const machine of this.#journal.machinesOf(app)) {
+        rowsRead++;
+        loss.isEmptied = !isEndpoint(machine, this.#options.startedState);
+        if (!loss.isEmptied) break;
+      }
+      if (++rowsRead < changesPerStep) continue;
+      rowsRead = 0;
+      await slices.next();
+    }
+  }
+
+  #changeAt(number: number): string {
+    return JSON.stringify(this.#journal.changesOfAll(0, number, number));
+  }
+
+  /** The skipped changes may have emptied further apps, and may have given endpoints back to the known ones. */
+  #skipTo(start: number, sinceMs: number): void {
+    const [oldest] = this.#journal.changesOfAll(sinceMs, start - 1, start - 1);
+    this.#incompleteUntilMs = Math.max(this.#incompleteUntilMs, oldest?.at ?? -Infinity);
+    for (const loss of this.#losses.values()) delete loss.isEmptied;
+  }
+
+  #add(change: AppChange): void {
+    const { app, at, to } = change;
+    const { startedState } = this.#options;
+    const effect = effectOnEndpoint(change, startedState);
+    if (effect === undefined || appNameProblem(app) !== undefined) return;
+    const before = this.#losses.get(app);
+    this.#losses.delete(app);
+    if (isEndpoint(to, startedState)) return;
+    const isSameDeploy = before !== undefined && at - before.atMs <= DEPLOY_PAUSE_MS;
+    const machines = countEffect(isSameDeploy ? before.machines : NONE_CHANGED, effect);
+    this.#losses.set(app, { machines, atMs: Math.max(at, before?.atMs ?? at) });
+    if (this.#losses.size > this.#limits.apps) this.#dropOldest();
+  }
+
+  /** Drops a tenth at once, because each walk from the start of a map also passes its deleted entries. */
+  #dropOldest(): void {
+    for (const [app, { atMs }] of this.#losses) {
+      if (this.#losses.size <= this.#limits.apps * 0.9) return;
+      this.#losses.delete(app);
+      this.#incompleteUntilMs = Math.max(this.#incompleteUntilMs, atMs);
+    }
+  }
+}

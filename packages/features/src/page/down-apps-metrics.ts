@@ -1,0 +1,36 @@
+/** The metric `patina_down_apps`, on which the alert PatinaAppDown pages. */
+import type { Daemon } from "@patina/daemon";
+import { Gauge } from "prom-client";
+import { lazy } from "../on-demand.js";
+import type { FleetSource } from "./fleet-source.js";
+import { Latest } from "./latest.js";
+import { RECENT_MS } from "./region-lists.js";
+
+const COUNT_EVERY_MS = 10_000;
+/** Prometheus drops a series that has not been scraped for five minutes, so no useful scrape interval is longer. */
+const REPORTED_FOR_MS = 300_000;
+
+/** The metric has no sample while `count` returns undefined. */
+export function watchDownApps(daemon: Daemon, count: () => number | undefined): void {
+  new Gauge({
+    name: "patina_down_apps",
+    help: "Apps that should be running and have no healthy machine in any region. A router reports what it counted after the previous scrape. In a standalone fleet, one worker reports it.",
+    registers: [daemon.metrics.registry],
+    collect() {
+      const apps = count();
+      if (apps === undefined) this.remove();
+      else this.set(apps);
+    },
+  });
+}
+
+/** A router has to ask the regions. A scrape must not wait for them, so it gets the last count, and starts the next one. */
+export function countAfterScrapes(source: FleetSource): () => number | undefined {
+  const isSilent = async (region: string): Promise<boolean> => source.agents.isLost(region);
+  const apps = lazy(async () => new (await import("./fleet-apps.js")).FleetApps({ ...source, isSilent }));
+  const counted = new Latest(async () => (await (await apps()).hurt(RECENT_MS)).down.count, COUNT_EVERY_MS);
+  return () => {
+    if (source.index.isLoaded) void counted.refresh(0);
+    return counted.ageMs < REPORTED_FOR_MS ? counted.last?.value : undefined;
+  };
+}

@@ -1,0 +1,93 @@
+/** Asks each region which apps have just lost their last endpoint there, and keeps those that no other region serves. */
+import type { PatinaClient } from "@patina/api";
+import { type Answer, API } from "@patina/contract";
+import {
+  byUrgency,
+  EMPTIED_SHOWN_MS,
+  type EmptiedApp,
+  type EmptiedApps,
+  joinEmptied,
+  summariseEmptied,
+} from "@patina/health";
+import type { View } from "@patina/view";
+import { LRUCache } from "lru-cache";
+import type { FleetSource } from "./fleet-source.js";
+import { Latest } from "./latest.js";
+import { COUNT_EVERY_MS, inTurns, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
+
+type RegionList = Answer<typeof API.listEmptiedApps>;
+
+export interface Emptied {
+  readonly summary: EmptiedApps;
+  /** By name, in the order of urgency. */
+  readonly apps: ReadonlyMap<string, EmptiedApp>;
+}
+
+interface Parts extends Pick<FleetSource, "map" | "mapped" | "agents" | "index"> {
+  readonly isSilent: (region: string) => Promise<boolean>;
+  readonly view: Pick<View, "isFollowed">;
+}
+
+export class FleetEmptied {
+  readonly #parts: Parts;
+  readonly #answers = new LRUCache<string, Latest<RegionList>>({ max: REGIONS_MAX });
+
+  constructor(parts: Parts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves when the regions have answered, or have had enough time to. */
+  async refresh(): Promise<void> {
+    const asked = this.#parts.mapped().map(async (region) => {
+      const answer =
+        this.#answers.get(region) ?? new Latest<RegionList>(async (offer) => this.#ask(region, offer), COUNT_EVERY_MS);
+      this.#answers.set(region, answer);
+      const answered = answer.refresh(REGION_PATIENCE_MS);
+      if (!(await this.#parts.isSilent(region))) await answered;
+    });
+    await Promise.all(asked);
+  }
+
+  /** Leaves out the `unhealthy` apps, such as those whose checks fail, because they have a finding of their own. */
+  async find(unhealthy: ReadonlySet<string>): Promise<Emptied> {
+    const { map, mapped, index, view } = this.#parts;
+    const reported = new Map<string, { emptied: EmptiedApp; regions: string[] }>();
+    const unchecked: { region: string; reason: string }[] = [];
+    let isWhole = true;
+    for (const region of mapped()) {
+      const answer = this.#answers.get(region);
+      if (answer?.last === undefined || answer.ageMs >= RECENT_MS || !index.isLoaded) {
+        const reason = index.isLoaded ? (answer?.failure ?? "no answer in time") : "this agent is still catching up";
+        unchecked.push({ region, reason });
+        continue;
+      }
+      isWhole &&= answer.last.value.isWhole;
+      await inTurns(answer.last.value.apps, (it) => {
+        const before = reported.get(it.app);
+        const emptied = before === undefined ? it : joinEmptied(before.emptied, it);
+        reported.set(it.app, { emptied, regions: [...(before?.regions ?? []), region] });
+      });
+    }
+    const apps: EmptiedApp[] = [];
+    await inTurns([...reported], ([app, { emptied, regions }]) => {
+      // The index lags behind a region, and holds a mass withdrawal back, so the region's own report counts.
+      const isServed = map.lookup(app).some((it) => it.class === "serving" && !regions.includes(it.region));
+      if (!isServed && !unhealthy.has(app)) apps.push(view.isFollowed(app) ? { ...emptied, inDemand: true } : emptied);
+    });
+    apps.sort(byUrgency);
+    const summary = { ...summariseEmptied(apps), isWhole, unchecked };
+    return { summary, apps: new Map(apps.map((it) => [it.app, it])) };
+  }
+
+  /** A host that joined a minute ago has not seen an earlier deletion, so further agents are asked, and the longest history wins. */
+  async #ask(region: string, offer: (list: RegionList) => void): Promise<RegionList> {
+    let best: RegionList | undefined;
+    const request = async (client: PatinaClient): Promise<RegionList> => {
+      const list = await client.call(API.listEmptiedApps);
+      if (list.coveredMs > (best?.coveredMs ?? -Infinity)) offer((best = list));
+      return list;
+    };
+    const first = await this.#parts.agents.ask(region, request, ({ coveredMs }) => coveredMs >= EMPTIED_SHOWN_MS);
+    return best ?? first;
+  }
+}

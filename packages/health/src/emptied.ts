@@ -1,0 +1,91 @@
+/**
+ * Reports the apps that have just lost their last endpoint because their rows changed. Patina cannot tell a mistake from an intended
+ * scale to zero, so the finding is a note, and it expires.
+ */
+import type { ChangedMachines } from "@patina/endpoints";
+import { type EmptiedApp, type EmptiedApps, GLOBAL } from "./facts.js";
+import { APPS, type Finding, findingOf, shellWord } from "./finding.js";
+import { ago, count, duration, number, someOf } from "./words.js";
+
+export const EMPTIED_SHOWN_MS = 900_000;
+const NAMED_MAX = 3;
+
+/** Joins what two regions report about one app. */
+export function joinEmptied(a: EmptiedApp, b: EmptiedApp): EmptiedApp {
+  return {
+    app: a.app,
+    agoMs: Math.min(a.agoMs, b.agoMs),
+    deleted: a.deleted + b.deleted,
+    stopped: a.stopped + b.stopped,
+    addressChanged: a.addressChanged + b.addressChanged,
+    inDemand: a.inDemand || b.inDemand,
+  };
+}
+
+/** Puts the likeliest accidents first. An intended scale to zero usually stops the one machine of an app that nobody asks for. */
+export function byUrgency(a: EmptiedApp, b: EmptiedApp): number {
+  return (
+    Number(b.inDemand) - Number(a.inDemand) ||
+    b.deleted - a.deleted ||
+    b.stopped + b.addressChanged - (a.stopped + a.addressChanged) ||
+    a.agoMs - b.agoMs ||
+    (a.app < b.app ? -1 : 1)
+  );
+}
+
+/** `apps` must be sorted by urgency. */
+export function summariseEmptied(apps: readonly EmptiedApp[]): Pick<EmptiedApps, "count" | "first"> {
+  return { count: apps.length, first: apps.slice(0, NAMED_MAX) };
+}
+
+/** For example, `3 machines deleted and 1 machine stopped`. */
+export function changedText({ deleted, stopped, addressChanged }: ChangedMachines): string {
+  return [
+    deleted > 0 && `${count(deleted, "machine")} deleted`,
+    stopped > 0 && `${count(stopped, "machine")} stopped`,
+    addressChanged > 0 && `${number(addressChanged)} ${addressChanged === 1 ? "address" : "addresses"} changed`,
+  ]
+    .filter(Boolean)
+    .join(" and ");
+}
+
+/** One line for any number of apps. `cluster` is a region if no router could say whether the apps run elsewhere. */
+export function ofEmptied(cluster: string, emptied: EmptiedApps | undefined): Finding[] {
+  const first = emptied?.first[0];
+  if (emptied === undefined || first === undefined) return [];
+  const where = cluster === GLOBAL ? "" : ` in ${cluster}`;
+  const explain = `run \`${explainCommand(first.app)}\``;
+  const details = emptied.first.map((it) => `${it.app} (${changedText(it)} ${ago(it.agoMs)})`);
+  const listAll = cluster === GLOBAL ? "patina apps list --health emptied" : `patina timeline --region ${cluster}`;
+  const many = `${emptied.isWhole ? "" : "At least "}${count(emptied.count, "app")}`;
+  const [title, detail] =
+    emptied.count === 1
+      ? [`${first.app} lost its last endpoint${where}`, `${changedText(first)} ${ago(first.agoMs)}`]
+      : [
+          `${many} lost their last endpoint${where} in the past ${duration(EMPTIED_SHOWN_MS)}`,
+          someOf(details, emptied.count),
+        ];
+  const finding = findingOf("emptied-apps", cluster, {
+    count: emptied.count,
+    apps: emptied.first.map(({ app }) => app),
+    title,
+    detail,
+    text: `${title}: ${detail}`,
+    impact: `Lookups of ${emptied.count === 1 ? "this app" : "these apps"} return no endpoints${where}`,
+    remedy: `If that was not intended, ${explain}${emptied.count > details.length ? `. To see the others, run \`${listAll}\`` : ""}`,
+  });
+  return [{ ...finding, subject: APPS }];
+}
+
+/** Says where such apps could not be looked for. Undefined if every region was checked. */
+export function uncheckedText(unchecked: EmptiedApps["unchecked"]): string | undefined {
+  const [first] = unchecked;
+  if (first === undefined) return undefined;
+  const names = unchecked.slice(0, NAMED_MAX).map(({ region }) => region);
+  const why = unchecked.length === 1 ? first.reason : `${first.region}: ${first.reason}`;
+  return `Apps that have just lost their last endpoint could not be checked in ${someOf(names, unchecked.length)} (${why})`;
+}
+
+export function explainCommand(app: string): string {
+  return `patina apps explain ${app.startsWith("-") ? "-- " : ""}${shellWord(app)}`;
+}

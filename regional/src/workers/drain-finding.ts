@@ -1,0 +1,53 @@
+/** Reports a drain with who ordered it, when and why, because a forgotten drain is often somebody else's. */
+import { WHOLE_REGION } from "@patina/endpoints";
+import { shellWord, whoText } from "@patina/health";
+import { EVENTS_MAX, readEvents } from "@patina/store";
+import type { HostAgent } from "../machines/host-agent.js";
+import type { Vouching } from "../machines/vouching.js";
+import type { LifeCycle } from "./life-cycle.js";
+
+/** The event is written just before the drain. An older one belongs to an earlier drain. */
+const EVENT_BEFORE_MS = 60_000;
+/** The event may arrive after the drain, or may have been pushed out of the record. */
+const SEARCH_EVERY_MS = 30_000;
+
+export function watchDrains(daemon: HostAgent, vouching: Vouching, lifeCycle: LifeCycle): void {
+  const { worker } = daemon.store.owners.self;
+  const region = daemon.store.cluster.name;
+  const [ofWorker, ofRegion] = [
+    drainOrigin(daemon, worker, worker),
+    drainOrigin(daemon, WHOLE_REGION, `region ${region}`),
+  ];
+  daemon.watchFinding("drained", () => {
+    const texts = [
+      vouching.isRegionDrained &&
+        lifeCycle.isInCharge &&
+        `this region is drained${ofRegion()}. To end the drain, run \`patina region resume --region ${region}\``,
+      vouching.orderFor(worker) === "drained" &&
+        `this worker is drained${ofWorker()}. To end the drain, run \`patina workers resume ${shellWord(worker)} --region ${region}\``,
+    ];
+    return texts.filter(Boolean).join("; ") || undefined;
+  });
+}
+
+/** `subject` is how events name the worker or the region. */
+function drainOrigin(daemon: HostAgent, worker: string, subject: string): () => string {
+  const { store } = daemon;
+  let known: { readonly atMs: number; readonly text: string; readonly untilMs: number } | undefined;
+  return () => {
+    const atMs = store.orders.of(worker).drain?.atMs;
+    const nowMs = daemon.now().monotonicMs;
+    if (atMs === undefined) return "";
+    if (known?.atMs === atMs && nowMs < known.untilMs) return known.text;
+    const filter = { sinceMs: atMs - EVENT_BEFORE_MS, action: "drain", limit: EVENTS_MAX };
+    const event = readEvents((sql, params) => store.read(sql, params), filter).find((it) => it.subject === subject);
+    const time = new Date(atMs).toISOString().replace(/\.\d+Z$/, "Z");
+    const why = event?.reason === undefined ? "gave no reason" : `gave the reason ${JSON.stringify(event.reason)}`;
+    const text =
+      event === undefined
+        ? `. The drain was ordered at ${time}`
+        : `. The drain was ordered at ${time} by ${whoText(event.by, event.user)}, who ${why}`;
+    known = { atMs, text, untilMs: nowMs + SEARCH_EVERY_MS };
+    return text;
+  };
+}

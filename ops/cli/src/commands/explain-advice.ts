@@ -100,14 +100,8 @@ function verdictOf(
     const where = listed(usable.map(({ region }) => region));
     return ["unknown", `${app} runs in ${where}, but lookups from other regions do not find it.`];
   }
-  if (disruptions.length > 0 && why === "")
-    return [
-      "empty",
-      `${app} has no endpoints: ${listed(
-        disruptions.map(({ text }) => text),
-        "; ",
-      )}.`,
-    ];
+  const changes = disruptions.map(({ text }) => text);
+  if (changes.length > 0) return ["empty", `${app} has no ${why === "" ? "" : "known "}endpoints${because}: ${listed(changes, "; ")}.`];
   if (verdict.result === "unknown" || why !== "") return ["unknown", `Patina cannot tell where ${app} runs${because}.`];
   if (accounts.some(({ machines }) => machines > 0))
     return ["empty", `${app} has machines, but none of them is an endpoint.`];
@@ -132,14 +126,7 @@ function disruptionIn(
   const agoMs = nowMs - Date.parse(last.at);
   const isCutOff = facts.history.more && first === changes.at(-1);
   const text = `${isCutOff ? "at least " : ""}${changedText(machines)} in ${region} ${ago(agoMs)}`;
-  // A rolling deploy ends by removing old machines, and a move by removing the machine from its former region.
-  const isReplaced = facts.history.changes.some(
-    (it) =>
-      effectOnEndpoint(it, started) === "added" &&
-      !run.some(({ id }) => id === it.id && it.region === region) &&
-      Math.abs(Date.parse(it.at) - Date.parse(first.at)) <= DEPLOY_PAUSE_MS,
-  );
-  const isSuspect = agoMs <= SUSPECT_FOR_MS && (machines.addressChanged > 0 || !isReplaced);
+  const isSuspect = agoMs <= SUSPECT_FOR_MS && (machines.addressChanged > 0 || !isReplaced(facts, run, started));
   const ids = new Set(run.map(({ id }) => id));
   const span = { region, from: first.at, until: changes.find(({ id }) => ids.has(id))?.at ?? last.at };
   const command = undoCommand(facts.app, says?.app_column, span);
@@ -153,6 +140,16 @@ function disruptionIn(
     .filter(Boolean)
     .join("\n");
   return { region, text, isSuspect, undo: { advice, command } };
+}
+
+/** A rolling deploy adds machines to the region before it removes the old ones, and a move adds the same machine to another region. */
+function isReplaced({ history }: Explained, run: readonly HistoryChange[], started: string | undefined): boolean {
+  const ids = new Set(run.map(({ id }) => id));
+  const { region, at = "" } = run.at(-1) ?? {};
+  return history.changes
+    .filter((it) => Math.abs(Date.parse(it.at) - Date.parse(at)) <= DEPLOY_PAUSE_MS)
+    .filter((it) => (it.region === region ? !ids.has(it.id) : ids.has(it.id)))
+    .some((it) => effectOnEndpoint(it, started) === "added");
 }
 
 /** `--to` is just before the first change, so that the checkpoint cannot contain it. `--until` keeps all later writes. */

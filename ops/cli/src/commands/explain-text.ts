@@ -19,7 +19,7 @@ const COLOURS = { up: String, degraded: pc.yellow, down: pc.red, empty: pc.red, 
 /** By what watches an endpoint: what the reader can conclude from its being listed. */
 const WATCHERS = {
   nothing:
-    "Nothing checks the endpoints marked `nothing`: Patina returns them even if the address is wrong or the service has crashed.",
+    "If nothing checks an endpoint, Patina returns it even when its address is wrong or its service has crashed.",
   registrar:
     "A registrar runs the health checks that the service defines. A service without checks always counts as healthy.",
   scheduler: "The scheduler's lease shows only that the scheduler is running. Patina does not test these addresses.",

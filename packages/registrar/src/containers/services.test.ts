@@ -85,6 +85,17 @@ test("each named port is a service, and an ignored one is none", () => {
   expectFound(container(labels, [":2222:22"]), ["admin -"], ["has no address"]);
 });
 
+test("a port that repeats the container's name is listed once, with all its settings", () => {
+  for (const label of ["com.docker.compose.service", "SERVICE_NAME", "patina.app"]) {
+    const labels = { [label]: "shop", SERVICE_80_NAME: "shop", SERVICE_80_TAGS: "a", "patina.check": "tcp" };
+    const { services } = servicesOf([container({ ...labels, SERVICE_80_CHECK_HTTP: "/up" }, [":8080:80"])], USUAL);
+    expect(services).toMatchObject([
+      { id: "c", app: "shop", tags: ["a"], checks: [{ kind: "tcp" }, { kind: "http" }] },
+    ]);
+    expectFound(container({ [label]: "shop", SERVICE_80_NAME: "web" }, [":8080:80"]), ["shop w:8080", "web w:8080"]);
+  }
+});
+
 test("Registrator's checks and tags count for their port", () => {
   const Env = [
     "SERVICE_NAME=web",

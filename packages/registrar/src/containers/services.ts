@@ -72,7 +72,12 @@ function namesIn(reading: Reading): Named[] {
   const composed = labels[COMPOSE_SERVICE] && [project, labels[COMPOSE_SERVICE]].filter(Boolean).join("-");
   const name = labels["patina.app"] ?? labels["SERVICE_NAME"] ?? composed;
   const main = name === undefined ? undefined : mainPort(reading, name, named, ignored);
-  if (name !== undefined && main !== undefined) all.unshift({ id, name, port: main.port, isMain: true });
+  if (name !== undefined && main !== undefined) {
+    // The main service takes the place of a named port that repeats it, since it reads that port's labels too.
+    const repeated = all.findIndex((it) => it.name === name && it.port === main.port);
+    if (repeated !== -1) all.splice(repeated, 1);
+    all.unshift({ id, name, port: main.port, isMain: true });
+  }
 
   const unknown = unknownLabels(container);
   if (unknown.length > 0) say(`has settings that Patina ignores: ${unknown.join(", ")}`);

@@ -9,6 +9,7 @@ packages=(python3 make g++ sqlite3 curl jq strace fiu-utils iproute2 nftables fa
   prometheus                # promtool
   haproxy caddy nginx-light # proxies that follow the DNS
   dnsmasq-base              # a resolver in front of Consul and Patina, and for Caddy
+  musl-tools                # the resolver of Alpine containers
   podman runc busybox-static python3-consul # containers to register, and a client of Consul
   postgresql-client         # psql
   postgresql                # the answers that the PostgreSQL listener must give

@@ -32,6 +32,12 @@ const sections = {
         .describe(
           "How long resolvers may cache an answer. Keep it short, since apps move. Default: 5, and 0 below `consul`.",
         ),
+      other_consul_names: z
+        .enum(["nxdomain", "servfail"])
+        .default("nxdomain")
+        .describe(
+          "The answer to names that only Consul knows, such as `NODE.node.consul`. With `servfail`, resolvers ask their next server.",
+        ),
       address_column: z.string().min(1).optional().describe("Replaces `endpoints.address_column` in the DNS."),
       only: z.record(z.string(), z.string()).optional().describe("Replaces `endpoints.only` in the DNS."),
     })
@@ -51,10 +57,17 @@ export const dns: Feature<RegionalContext, typeof sections> = {
     const { address, domain, ttl_seconds: given } = config.dns;
     const lifetimes = { ttlSeconds: given ?? TTL_SECONDS, consulTtlSeconds: given };
     const { address_column: addressColumn = endpointRules.addressColumn, only = endpointRules.only } = config.dns;
+    const defersToConsul = config.dns.other_consul_names === "servfail";
     const { DnsServer } = await import("./dns-server.js");
     const server = await DnsServer.start({
       address,
-      config: { domain, ...lifetimes, rules: { ...endpointRules, addressColumn, only }, recordsMax: RECORDS_MAX },
+      config: {
+        domain,
+        ...lifetimes,
+        defersToConsul,
+        rules: { ...endpointRules, addressColumn, only },
+        recordsMax: RECORDS_MAX,
+      },
       view,
       nowMs: monotonicMs,
       ownRegion,

@@ -32,6 +32,8 @@ export type Meaning =
   | { readonly kind: "exists"; readonly places: readonly RegionPlace[] }
   | { readonly kind: "absent" }
   | { readonly kind: "unknown" }
+  /** A name below `consul` in a form that only Consul answers, such as a node's. */
+  | { readonly kind: "unsupported" }
   /** Ask again once the view has settled this app. */
   | { readonly kind: "pending"; readonly app: string; readonly need: Need };
 
@@ -68,8 +70,7 @@ export class Reading {
     const isOpen = released === UNKNOWN && this.grounds.every(({ placement }) => placement.regions.length === 0);
     const asConsul =
       consul && (released === undefined || released === ABSENT || isOpen) ? this.#readConsul(consul) : undefined;
-    // Other names below `consul`, such as nodes, are absent. A refusal would end the search list of the resolver that asks.
-    this.meaning = (isOpen && asConsul === ABSENT ? released : asConsul) ?? released ?? ABSENT;
+    this.meaning = (isOpen && asConsul === ABSENT ? released : asConsul) ?? released ?? { kind: "unsupported" };
   }
 
   /** Consul has no name without machines. */

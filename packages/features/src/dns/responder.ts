@@ -127,7 +127,8 @@ export class Responder {
     const { meaning, grounds, dependsOnCase } = new Reading({ own, consul }, { view, rules: config.rules, ownRegion });
     if (meaning.kind === "pending") return (again) => view.settled(meaning.app, again, meaning.need);
     if (meaning.kind === "unknown") return { code: CODE.SERVFAIL };
-    if (meaning.kind === "absent") return zone.negative(query, CODE.NXDOMAIN);
+    if (meaning.kind === "unsupported" && config.defersToConsul === true) return { code: CODE.SERVFAIL };
+    if (meaning.kind !== "exists") return zone.negative(query, CODE.NXDOMAIN);
     const app = grounds.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
     const records = new Records(app, meaning.places, zone, this.#hosts);
     const prepared = { grounds, regions: view.regions, records, zone, turns };

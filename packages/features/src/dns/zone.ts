@@ -22,6 +22,8 @@ export interface DnsConfig {
   readonly ttlSeconds: number;
   /** The same below `consul`. By default they may not, as in Consul, whose users move tags such as `primary`. */
   readonly consulTtlSeconds?: number | undefined;
+  /** Names that only Consul answers get SERVFAIL, so that resolvers ask their next server. That ends the search list of musl. */
+  readonly defersToConsul?: boolean;
   /** Which machines are endpoints. */
   readonly rules: EndpointRules;
   /** Addresses per answer. */

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { CHECKOUT } from "@patina/testkit";
 import { commandsPage } from "./commands.js";
 import { configurationPage } from "./configuration.js";
+import { consulApiPage } from "./consul-api.js";
 import { errorsPage } from "./errors.js";
 import { metricsPage } from "./metrics.js";
 import { readOffers } from "./offers.js";
@@ -16,6 +17,7 @@ export async function referencePages(): Promise<Record<string, string>> {
   return {
     "commands.md": await commandsPage(),
     "configuration.md": configurationPage(),
+    "consul-api.md": consulApiPage(),
     "errors.md": errorsPage(),
     "metrics.md": metricsPage(offers),
     "routes.md": routesPage(offers),

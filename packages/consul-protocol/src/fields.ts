@@ -48,6 +48,7 @@ export const SERVICE_FIELDS: Fields = {
   locality: { kind: "reported", why: "a machine is in its worker's region" },
   kind: NO_MESH,
   proxy: NO_MESH,
+  ai: NO_MESH,
   connect: { ...NO_MESH, usual: /^\{"native":false\}$/i },
   token: NO_TOKEN,
   namespace: ONE_SPACE,

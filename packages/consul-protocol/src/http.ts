@@ -1,10 +1,13 @@
 /** Consul's manners over HTTP: errors as plain text, one method for each route, and the headers of every answer. */
 import { asAppError, ERRORS } from "@patina/base";
 import { type Context, Hono } from "hono";
+import { foreignScopes } from "./scopes.js";
 
 export const USUAL_HEADERS = { vary: "Accept-Encoding", "x-consul-default-acl-policy": "allow" };
 const TEXT = { "content-type": "text/plain; charset=utf-8" };
 const NEEDS_CONSENSUS = /^\/v1\/(kv|txn|session|acl)(\/|$)/;
+/** The local agent's routes are not among these, since a program must be able to read back what it has registered. */
+const LOOKUP = /^\/v1\/(catalog|health)\/(service|node|checks|state)/;
 
 export class ConsulError extends Error {
   readonly status: number;
@@ -22,6 +25,9 @@ export function consulApp(admit: (c: Context) => Promise<void> | void): Hono {
   const app = new Hono();
   app.use(async (c, next) => {
     await admit(c);
+    const [foreign] = LOOKUP.test(c.req.path) ? foreignScopes(c.req) : [];
+    if (foreign !== undefined)
+      throw new ConsulError(400, `${foreign.why}. Remove ${foreign.part}, or send this request to Consul`);
     await next();
   });
   app.onError((thrown) => {

@@ -1,4 +1,5 @@
 /** What Patina does with each field that Consul lists for a service, a check or a node. The fields are those of Consul's Go client 1.35. */
+import { SCOPES } from "./scopes.js";
 
 export interface Treatment {
   /** Ignoring a `harmless` part sends no caller to another machine. Ignoring an `unsupported` one may. */
@@ -12,12 +13,12 @@ export const harmless = (note: string): Treatment => ({ support: "harmless", not
 export const unsupported = (note: string): Treatment => ({ support: "unsupported", note });
 
 const NO_MESH = unsupported("Patina has no service mesh");
-const NO_NAMESPACES = unsupported("Patina has only the default namespace");
+const NO_NAMESPACES = unsupported(SCOPES.namespace.why);
 const NO_LOCALITY = harmless("only Consul's service mesh routes by locality");
 const OF_ONE_CHECK = harmless("the catalog combines a service's checks into one");
 const COMMON = {
-  Partition: unsupported("Patina has only the default partition"),
-  PeerName: unsupported("Patina has no cluster peering"),
+  Partition: unsupported(SCOPES.partition.why),
+  PeerName: unsupported(SCOPES.peer.why),
   CreateIndex: harmless("Patina has its own indexes"),
   ModifyIndex: harmless("Patina has its own indexes"),
 };

@@ -131,6 +131,15 @@ test("a service reads back as it was registered", () => {
   expect(registered(readService({ Name: "web", ...sent }, "request").service)).toMatchObject(sent);
 });
 
+test("tagged addresses are reported unless the catalog has the same ones", () => {
+  const own = { Address: "192.0.2.1", Port: 80 };
+  const reports = (TaggedAddresses: unknown): string[] =>
+    readService({ Name: "web", ...own, TaggedAddresses }, "request").unfollowed;
+  expect(reports({ lan_ipv4: own, wan_ipv4: own })).toEqual([]);
+  for (const lost of [{ grpc: own }, { lan_ipv4: own, wan_ipv4: { ...own, Port: 81 } }, "text"])
+    expect(reports(lost)).toHaveLength(1);
+});
+
 test("of several ports the default one counts, and bad values of formerly ignored fields refuse nothing", () => {
   const portOf = (more: object): unknown => readService({ Name: "web", ...more }, "request").service.port;
   expect(portOf({ Ports: [{ Port: 9 }, { Name: "http", Port: 80, Default: true }] })).toBe(80);

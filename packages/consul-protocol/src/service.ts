@@ -1,10 +1,12 @@
 /** A service as Consul's requests and files describe it. */
+import { isDeepStrictEqual } from "node:util";
 import { appNameProblem } from "@patina/base";
 import { isReservedTag, parseAddress } from "@patina/endpoints";
 import { z } from "zod";
 import { type Check, identifier, parsed, readCheck } from "./check.js";
-import { type Dialect, plainKeys, SERVICE_FIELDS, unfollowedFields } from "./fields.js";
+import { type Dialect, type Fields, plainKeys, SERVICE_FIELDS, unfollowedFields } from "./fields.js";
 import { ConsulError } from "./http.js";
+import { tagged } from "./shapes.js";
 import { weighed } from "./weights.js";
 
 export interface Service {
@@ -86,7 +88,7 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
       checks: all.filter((it) => !twice.includes(it)),
     },
     unfollowed: [
-      ...unfollowedFields(document, SERVICE_FIELDS, dialect),
+      ...unfollowedFields(document, handlingOf(fields), dialect),
       ...ofWeights,
       ...read.flatMap((it) => it.unfollowed.map((text) => `check ${it.check.id}: ${text}`)),
       ...twice.map((it) => `check ${it.id} is ignored: a later one has the same id`),
@@ -98,6 +100,13 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
 export function defaultPort(ports: unknown): number | undefined {
   const all = namedPorts.parse(ports);
   return (all.find((it) => it.default) ?? all[0])?.port;
+}
+
+/** Consul adds tagged addresses that repeat the service's own. Patina's catalog has those too, so nothing is lost. */
+function handlingOf({ address, port, taggedaddresses }: z.output<typeof schema>): Fields {
+  const [given, usual] = [Object.entries(taggedaddresses), tagged(address, { Address: address, Port: port })];
+  const areUsual = given.length > 0 && given.every(([tag, value]) => isDeepStrictEqual(value, usual[tag]));
+  return areUsual ? { ...SERVICE_FIELDS, taggedaddresses: { kind: "followed" } } : SERVICE_FIELDS;
 }
 
 function asRegistered(fields: z.output<typeof schema>): Pick<Service, "asRegistered"> {

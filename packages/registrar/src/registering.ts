@@ -88,7 +88,8 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
       ?.list()
       .catch(() => undefined);
     if (files !== undefined) health.follow("file", files);
-    const server = await agent?.serve(health, wakeAll);
+    const ofRequests = registrars.find(({ source }) => source === agent)?.registrar;
+    const server = await agent?.serve(health, wakeAll, async () => ofRequests?.untilListed());
     say(`registering for ${node} in ${self.datacenter}, at ${address.host}. The rows stay when this command ends.`);
     await Promise.all(
       registrars.flatMap(({ source, registrar }) => [

@@ -33,6 +33,8 @@ export interface RegistrarOptions {
 const GATHER_MS = 50;
 const FULL_PASS_EVERY_MS = 30_000;
 const RETRY_AFTER_MS = 1000;
+/** A change is acknowledged after this time even if the agent has not taken it. It is on disk, and a later pass writes it. */
+const LISTED_WITHIN_MS = 1000;
 
 export class Registrar {
   readonly #options: RegistrarOptions;
@@ -43,6 +45,8 @@ export class Registrar {
   #reasons = new Map<string, Reason>();
   /** The problems of the last write. They stand until the next one ends, so that the statement does not change back and forth. */
   #unwritten: readonly string[] = [];
+  /** The callers of `untilListed`. */
+  readonly #waiting = new Set<() => void>();
   #hasListed = false;
   #woken = new AbortController();
 
@@ -55,6 +59,20 @@ export class Registrar {
 
   readonly wake = (): void => this.#woken.abort();
 
+  /** Resolves after the next pass, whether it succeeds or fails. */
+  async untilListed(): Promise<void> {
+    this.wake();
+    return new Promise((resolve) => {
+      const release = (): void => {
+        clearTimeout(timer);
+        this.#waiting.delete(release);
+        resolve();
+      };
+      const timer = setTimeout(release, LISTED_WITHIN_MS);
+      this.#waiting.add(release);
+    });
+  }
+
   async run(stop: AbortSignal): Promise<void> {
     const { lease, rows, isFatal, say } = this.#options;
     stop.addEventListener("abort", this.wake);
@@ -65,7 +83,8 @@ export class Registrar {
       if (failure !== undefined) this.wake(); // An agent that was away may come back with other rows.
       failed = failure;
     });
-    for (let said = new Set<string>(); !stop.aborted; await delay(GATHER_MS)) {
+    for (let said = new Set<string>(); !stop.aborted;) {
+      const waiting = [...this.#waiting];
       const { signal } = (this.#woken = new AbortController());
       let [problems, pauseMs] = [new Set<string>(), FULL_PASS_EVERY_MS];
       try {
@@ -78,7 +97,11 @@ export class Registrar {
       }
       for (const problem of problems) if (!said.has(problem)) say(problem, "warning");
       said = problems;
+      // For waiting callers the pause follows the pass, which gives the agent's lists time to follow its rows.
+      if (waiting.length > 0) await delay(GATHER_MS);
+      for (const release of waiting) release();
       await delay(pauseMs, undefined, { signal }).catch(() => undefined); // Something has changed.
+      if (this.#waiting.size === 0) await delay(GATHER_MS);
     }
     await renewing;
   }

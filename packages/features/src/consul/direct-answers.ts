@@ -1,14 +1,14 @@
 /** Answers the reads of one service in front of the framework, from prepared text. Whatever waits, fails or is unusual is left to the routes. */
 import type { DirectAnswer } from "@patina/api";
-import { USUAL_HEADERS } from "@patina/consul-protocol";
+import { SCOPES, USUAL_HEADERS } from "@patina/consul-protocol";
 import { LRUCache } from "lru-cache";
 import { defaultConsulLimits, type Question } from "./answers.js";
 import { parseQuery, type Query } from "./query.js";
 import { type CatalogApi, headersOf, OF_ONE_APP, questionOf } from "./questions.js";
 
-/** A name that needs no decoding, and no parameter that waits, indents or authorizes. */
+/** A name that needs no decoding, and no parameter that waits, indents, authorizes or may be refused. */
 const PLAIN = /^(\/v1\/\w+\/\w+\/)(\w[\w.-]*)(?:\?|$)/;
-const NOT_DIRECT = ["index", "pretty", "token"];
+const NOT_DIRECT = ["index", "pretty", "token", ...Object.values(SCOPES).flatMap(({ parameters }) => parameters)];
 /** What a read request takes of memory, roughly: its objects, and a filter's functions for each character. */
 const REQUEST_BYTES = 1000;
 const BYTES_PER_CHARACTER = 20;

@@ -18,11 +18,14 @@ export interface Instance extends ListedMachine {
   readonly nodeHost?: string | undefined;
 }
 
-export function nodeName({ worker, host }: Instance): string {
+/** What describes a node, whether or not it has a machine. */
+export type NodeFacts = Pick<Instance, "region" | "worker" | "host" | "nodeHost" | "reason">;
+
+export function nodeName({ worker, host }: NodeFacts): string {
   return worker ?? host;
 }
 
-export function nodeOf(instance: Instance) {
+export function nodeOf(instance: NodeFacts) {
   const { region, nodeHost: host = instance.host } = instance;
   const name = nodeName(instance);
   // Clients expect the fields by family, and a worker's name has none.
@@ -87,7 +90,7 @@ function isOfService(
   );
 }
 
-export function workerCheck(instance: Instance) {
+export function workerCheck(instance: NodeFacts) {
   const { reason } = instance;
   const isUp = reason === undefined || isOfService(reason);
   const down = isUp || reason === "worker-down" ? "Agent not live or unreachable" : `Out: ${REASON_TEXTS[reason]}`;

@@ -3,7 +3,7 @@ import { leaseOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { addressSchema, type Feature } from "@patina/daemon";
-import { systemNow } from "@patina/system";
+import { parseAddress, systemNow } from "@patina/system";
 import { z } from "zod";
 import type { GlobalContext, RegionalContext } from "../context.js";
 import { lazy } from "../on-demand.js";
@@ -55,7 +55,7 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
 
 function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
   const { catalog, source, untilLoaded } = followCatalog();
-  const { cluster, worker = daemon.nodeId } = daemon.config;
+  const { cluster, gossip, worker = daemon.nodeId } = daemon.config;
   const host = new URL(daemon.apiUrl).hostname.replaceAll(/[[\]]/g, "");
   return {
     catalog,
@@ -63,6 +63,11 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
     follow: ({ service }) => (service === undefined ? undefined : source.follow?.(catalog.appNamed(service))),
     answers: new Answers(catalog, () => systemNow().monotonicMs),
     self: { datacenter: cluster.name, node: worker, host },
+    ownNode: {
+      region: cluster.name,
+      worker,
+      host: parseAddress(gossip.advertise ?? gossip.address).host,
+    },
     onKeyRead: keyWarner((key) => daemon.log.warn({ key }, KEY_WARNING)),
     regions: source.regions,
     mayHave: source.mayHave,

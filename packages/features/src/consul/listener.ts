@@ -1,6 +1,7 @@
 /** The listener for Consul's clients, and who may use it. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { apiRequestOf, httpProtocol, type Lease, type Protocol, quickRequestOf } from "@patina/api";
+import { SCOPES } from "@patina/consul-protocol";
 import type { ListenerAuth } from "@patina/daemon";
 import type { Context } from "hono";
 import { catalogRoutes } from "./catalog-routes.js";
@@ -8,6 +9,7 @@ import { DirectAnswers } from "./direct-answers.js";
 import { appBehind, type CatalogApi, OF_ONE_APP } from "./questions.js";
 
 const TOKEN_HEADER = "x-consul-token";
+const SCOPE_HEADERS = Object.values(SCOPES).flatMap(({ header }) => header?.toLowerCase() ?? []);
 /** Clients ask these before they look up a service, so a token that is limited to some apps may too. */
 const OF_NO_APP = /^\/v1\/(status\/\w+|agent\/self|catalog\/datacenters)$/;
 
@@ -15,19 +17,26 @@ export function consulListener(api: CatalogApi, auth: ListenerAuth): Protocol {
   const prepared = new DirectAnswers(api);
   return httpProtocol(
     catalogRoutes(api, async (c) => admit(api, auth, c)),
-    { direct: (url, request) => (isReader(auth, request) ? prepared.answer(url) : undefined) },
+    { direct: (url, request) => (!namesScope(request) && isReader(auth, request) ? prepared.answer(url) : undefined) },
   );
 }
 
 /** False leaves the request to `admit`, which also explains refusals. */
 function isReader(auth: ListenerAuth, incoming: IncomingMessage): boolean {
   const request = quickRequestOf(incoming, auth.anonymous);
-  const { rawHeaders } = incoming;
-  const at = rawHeaders.findIndex(
-    (name, i) => i % 2 === 0 && name.length === TOKEN_HEADER.length && name.toLowerCase() === TOKEN_HEADER,
-  );
-  const token = at === -1 ? undefined : rawHeaders[at + 1];
+  const token = headerOf(incoming, TOKEN_HEADER);
   return auth.isReader(token ? { ...request, authorization: `Bearer ${token}` } : request);
+}
+
+function namesScope(incoming: IncomingMessage): boolean {
+  return SCOPE_HEADERS.some((name) => headerOf(incoming, name) !== undefined);
+}
+
+function headerOf({ rawHeaders }: IncomingMessage, lower: string): string | undefined {
+  const at = rawHeaders.findIndex(
+    (name, i) => i % 2 === 0 && name.length === lower.length && name.toLowerCase() === lower,
+  );
+  return at === -1 ? undefined : rawHeaders[at + 1];
 }
 
 /** Consul's clients have two more ways to send a token. */

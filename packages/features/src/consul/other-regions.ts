@@ -3,6 +3,7 @@ import { PatinaClient } from "@patina/api";
 import { asAppError } from "@patina/base";
 import type { RelayedAnswer } from "@patina/consul-protocol";
 import { API } from "@patina/contract";
+import { datacenterIn } from "./query.js";
 
 /** After these times the client gets status 500. A blocking query takes up to ten minutes and a sixteenth. */
 const ANSWER_WITHIN_MS = 5000;
@@ -20,12 +21,15 @@ export async function fromRouters(
   signal: AbortSignal,
 ): Promise<RelayedAnswer | undefined> {
   const { pathname, searchParams } = new URL(request, "http://localhost");
-  const isFar = /^\/v1\/(catalog|health)\//.test(pathname) && (searchParams.get("dc") || own) !== own;
+  const dc = datacenterIn(searchParams) ?? own;
+  const isFar = /^\/v1\/(catalog|health)\//.test(pathname) && dc !== own;
   if (routers.length === 0 || !(isFar || pathname === DATACENTERS)) return undefined;
   const farMs = searchParams.has("index") ? BLOCKING_WITHIN_MS : ANSWER_WITHIN_MS;
   const timeoutMs = isFar ? farMs : DATACENTERS_WITHIN_MS;
+  searchParams.set("dc", dc); // A router of 0.4.0 ignores `datacenter`.
+  const query = { request: `${pathname}?${searchParams.toString()}` };
   try {
-    const answer = await new PatinaClient(routers).call(API.relayConsul, { query: { request }, signal, timeoutMs });
+    const answer = await new PatinaClient(routers).call(API.relayConsul, { query, signal, timeoutMs });
     if (pathname !== DATACENTERS) return answer;
     // Clients take the first one for their own.
     return { ...answer, body: JSON.stringify([...new Set([own, ...(JSON.parse(answer.body) as string[])])]) };

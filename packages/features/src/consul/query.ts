@@ -6,7 +6,7 @@ import { type Filter, parseFilter } from "./filter.js";
 const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
 /** The parameters that change an answer. */
-const SELECTING = ["dc", "passing", "tag", "node-meta", "filter"];
+const SELECTING = ["dc", "datacenter", "passing", "tag", "node-meta", "filter"];
 
 export interface Query {
   readonly key: string;
@@ -22,6 +22,10 @@ export interface Query {
   /** Patina has one kind of read. Clients get the word that they asked for, and the age in another header. */
   readonly consistency: string;
   readonly isCached: boolean;
+}
+
+export function datacenterIn(params: URLSearchParams): string | undefined {
+  return params.get("dc") || params.get("datacenter") || undefined;
 }
 
 export function parseQuery({ pathname, searchParams: params }: URL): Query {
@@ -41,7 +45,7 @@ export function parseQuery({ pathname, searchParams: params }: URL): Query {
     key: JSON.stringify([pathname, ...SELECTING.map((name) => params.getAll(name))]),
     index: Number(index),
     waitMs: Math.min(waitMs || WAIT_DEFAULT_MS, WAIT_MAX_MS),
-    dc: params.get("dc") || undefined,
+    dc: datacenterIn(params),
     isPassing,
     tags: params
       .getAll("tag")

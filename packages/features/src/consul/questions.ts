@@ -3,7 +3,17 @@ import { hasTags, type MachineRow, tagsOf } from "@patina/endpoints";
 import type { Catalog } from "@patina/view";
 import { ConsulError, type Self } from "@patina/consul-protocol";
 import { type Answers, defaultConsulLimits, type Question } from "./answers.js";
-import { entryOf, flatOf, type Instance, nodeName, nodeOf, serviceOf, stateCheck, workerCheck } from "./documents.js";
+import {
+  entryOf,
+  flatOf,
+  type Instance,
+  type NodeFacts,
+  nodeName,
+  nodeOf,
+  serviceOf,
+  stateCheck,
+  workerCheck,
+} from "./documents.js";
 import type { Query } from "./query.js";
 
 export interface CatalogApi {
@@ -13,6 +23,8 @@ export interface CatalogApi {
   readonly follow: (question: Question) => Promise<unknown> | undefined;
   readonly answers: Answers;
   readonly self: Self;
+  /** It exists without services, since clients look up the node that `/v1/agent/self` names. */
+  readonly ownNode: NodeFacts;
   readonly onKeyRead: (key: string) => void;
   /** The nearest first. */
   readonly regions: () => readonly string[];
@@ -20,8 +32,8 @@ export interface CatalogApi {
   readonly mayHave: (region: string, app: string) => boolean;
 }
 
-/** Makes an answer of the selected instances. `name` is the last part of the path. */
-export type View = (instances: readonly Instance[], query: Query, name: string) => unknown;
+/** Makes an answer of the selected instances. `name` is the last part of the path, and `own` has the agent's node if that is selected. */
+export type View = (instances: readonly Instance[], query: Query, name: string, own: readonly NodeFacts[]) => unknown;
 
 export const OF_ONE_APP: Readonly<Record<string, View>> = {
   "/v1/catalog/service/": (instances, query) => filtered(instances.map(flatOf), query),
@@ -32,20 +44,18 @@ export const OF_ONE_APP: Readonly<Record<string, View>> = {
 
 export const OF_ALL_APPS: Readonly<Record<string, View>> = {
   "/v1/catalog/services": servicesOf,
-  "/v1/catalog/nodes": (instances, query) => filtered(onePerNode(instances).map(nodeOf), query),
-  "/v1/catalog/node/:name{.+}": (instances, query, name) => {
-    const own = onNode(instances, name);
-    return own[0] === undefined ? null : { Node: nodeOf(own[0]), Services: byId(filtered(own.map(serviceOf), query)) };
+  "/v1/catalog/nodes": (instances, query, _name, own) =>
+    filtered(onePerNode([...instances, ...own]).map(nodeOf), query),
+  "/v1/catalog/node/:name{.+}": (instances, query, name, own) => {
+    const { Node, Services } = nodeServices(instances, query, name, own);
+    return Node === null ? null : { Node, Services: byId(Services) };
   },
-  "/v1/catalog/node-services/:name{.+}": (instances, query, name) => {
-    const own = onNode(instances, name);
-    if (own[0] === undefined) return { Node: null, Services: null };
-    return { Node: nodeOf(own[0]), Services: filtered(own.map(serviceOf), query) };
-  },
-  "/v1/health/node/:name{.+}": (instances, query, name) => filtered(checksOf(onNode(instances, name)), query),
-  "/v1/health/state/:name": (instances, query, name) =>
+  "/v1/catalog/node-services/:name{.+}": nodeServices,
+  "/v1/health/node/:name{.+}": (instances, query, name, own) =>
+    filtered(checksOf(onNode(instances, name), onNode(own, name)), query),
+  "/v1/health/state/:name": (instances, query, name, own) =>
     filtered(
-      checksOf(instances).filter(({ Status }) => name === "any" || Status === name),
+      checksOf(instances, own).filter(({ Status }) => name === "any" || Status === name),
       query,
     ),
 };
@@ -57,8 +67,18 @@ export function questionOf(api: CatalogApi, view: View, asked: Query, name: stri
     key: query.key,
     service,
     check: (app) => checkKnown(api, query, app),
-    compute: (app) => view(select(api.catalog, query, app), query, name),
+    compute: (app) => view(select(api.catalog, query, app), query, name, selectOwnNode(api, query, name)),
   };
+}
+
+/** A router is in no region, so it is found only by its name. */
+function selectOwnNode({ catalog, ownNode }: CatalogApi, query: Query, name: string): NodeFacts[] {
+  if (!selectsRegion(query, ownNode.region)) return [];
+  return catalog.regions().includes(ownNode.region) ? [ownNode] : onNode([ownNode], name);
+}
+
+function selectsRegion({ dc, nodeMeta }: Query, region: string): boolean {
+  return (dc ?? region) === region && nodeMeta.every((pair) => pair === `region:${region}`);
 }
 
 /** The app that a caller needs the right for: the one that the name finds, since names ignore case, or else the name itself. */
@@ -99,11 +119,8 @@ function checkKnown({ catalog, mayHave }: CatalogApi, { dc, filter, key }: Query
   }
 }
 
-export function select(
-  catalog: Catalog,
-  { dc, tags, nodeMeta, filter }: Query,
-  service: string | undefined,
-): Instance[] {
+export function select(catalog: Catalog, query: Query, service: string | undefined): Instance[] {
+  const { dc, tags, filter } = query;
   // A filter is applied to the finished documents and may keep only unconfirmed machines, so those yield to no other.
   const isAccepted = (row: MachineRow): boolean => filter === undefined && hasTags(row, tags);
   const isSelective = filter !== undefined || tags.length > 0;
@@ -111,8 +128,7 @@ export function select(
   return (service === undefined ? catalog.apps() : [service]).flatMap((app) =>
     catalog
       .machines(app, tags.length === 0 ? dc : undefined, isSelective ? isAccepted : undefined)
-      .filter(({ region }) => (dc ?? region) === region)
-      .filter(({ region }) => nodeMeta.every((pair) => pair === `region:${region}`))
+      .filter(({ region }) => selectsRegion(query, region))
       .filter(({ row }) => hasTags(row, tags))
       .map((machine) => ({ ...machine, app, nodeHost: catalog.nodeHost(app, machine) })),
   );
@@ -139,15 +155,22 @@ function servicesOf(instances: readonly Instance[], { filter }: Query): Record<s
   return Object.fromEntries([...services].map(([name, tags]) => [name, [...tags].sort()]));
 }
 
-function checksOf(instances: readonly Instance[]): ReturnType<typeof stateCheck>[] {
-  return [...onePerNode(instances).map(workerCheck), ...instances.map(stateCheck)];
+function nodeServices(instances: readonly Instance[], query: Query, name: string, own: readonly NodeFacts[]) {
+  const services = onNode(instances, name);
+  const node = services[0] ?? onNode(own, name)[0];
+  if (node === undefined) return { Node: null, Services: null };
+  return { Node: nodeOf(node), Services: filtered(services.map(serviceOf), query) };
 }
 
-function onNode(instances: readonly Instance[], name: string): Instance[] {
+function checksOf(instances: readonly Instance[], own: readonly NodeFacts[]): ReturnType<typeof stateCheck>[] {
+  return [...onePerNode([...instances, ...own]).map(workerCheck), ...instances.map(stateCheck)];
+}
+
+function onNode<T extends NodeFacts>(instances: readonly T[], name: string): T[] {
   return instances.filter((it) => nodeName(it).toLowerCase() === name.toLowerCase());
 }
 
-function onePerNode(instances: readonly Instance[]): Instance[] {
+function onePerNode(instances: readonly NodeFacts[]): NodeFacts[] {
   const nodes = new Map(instances.toReversed().map((it) => [`${it.region} ${nodeName(it)}`, it]));
   return [...nodes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, instance]) => instance);
 }

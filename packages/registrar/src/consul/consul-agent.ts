@@ -41,7 +41,7 @@ export class ConsulAgent implements Source {
     return this.#registrations.listing();
   }
 
-  async serve(health: Health, wake: () => void): Promise<Port> {
+  async serve(health: Health, wake: () => void, untilListed: () => Promise<void>): Promise<Port> {
     const { address, catalog, self, say } = this.#options;
     const registrations = this.#registrations;
     // Checks start at once, since a service may report its health in its very next request.
@@ -54,7 +54,7 @@ export class ConsulAgent implements Source {
         say(`${id} stays registered: ${messageOf(thrown)}`, "warning");
       }
     });
-    const app = registrationRoutes({ registrations, health, self, onChanged }, ({ req }) => {
+    const app = registrationRoutes({ registrations, health, self, onChanged, untilListed }, ({ req }) => {
       const problem = foreignProblem(
         { host: req.header("host"), origin: req.header("origin"), userAgent: req.header("user-agent") },
         isSafeName,

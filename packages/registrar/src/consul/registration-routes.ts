@@ -6,6 +6,7 @@ import {
   consulApp,
   ConsulError,
   empty,
+  foreignScopes,
   plainKeys,
   readSeparateCheck,
   readService,
@@ -26,6 +27,8 @@ export interface Parts {
   readonly self: Self;
   /** The registrations may have changed. */
   readonly onChanged: () => void;
+  /** Waits briefly for lookups to show the changes so far. */
+  readonly untilListed: () => Promise<void>;
 }
 
 const BODY_BYTES_MAX = 64 << 10;
@@ -42,26 +45,27 @@ export function registrationRoutes(parts: Parts, admit: (c: Context) => void): H
   );
   addIdentityRoutes(app, self);
   addChanges(app, parts);
-  addReports(app, health);
+  addReports(app, parts);
   addLocalReads(app, health, self); // Last, since `service/ID` matches the paths of changes too.
   return app;
 }
 
-function addChanges(app: Hono, { registrations, health, onChanged }: Parts): void {
+function addChanges(app: Hono, { registrations, health, onChanged, untilListed }: Parts): void {
   const put = (path: string, change: (c: Context, id: string) => Promise<void> | void): void =>
     route(app, "PUT", `/v1/agent/${path}`, async (c) => {
       try {
         await change(c, c.req.param("id") ?? "");
-        return empty();
       } finally {
         onChanged();
       }
+      await untilListed();
+      return empty();
     });
   const has = (id: string): boolean => localServices(health).some((it) => it.id === id);
   put("service/register", async (c) => {
     const { service, unfollowed } = readService(await bodyOf(c), "request");
     registrations.register(
-      { ...service, unfollowed },
+      { ...service, unfollowed: [...unfollowed, ...ignoredScopes(c)] },
       /^(|true)$/.test(c.req.query("replace-existing-checks") ?? "no"),
     );
   });
@@ -80,22 +84,28 @@ function addChanges(app: Hono, { registrations, health, onChanged }: Parts): voi
   put("check/register", async (c) => {
     const check = readSeparateCheck(await bodyOf(c), "request");
     if (check.serviceId !== WHOLE_WORKER && !has(check.serviceId)) throw unknown("service", check.serviceId);
-    registrations.registerCheck(check);
+    registrations.registerCheck({ ...check, unfollowed: [...check.unfollowed, ...ignoredScopes(c)] });
   });
   put("check/deregister/:id{.+}", (_, id) => {
     if (!registrations.deregisterCheck(id)) throw unknown("check", id);
   });
 }
 
-function addReports(app: Hono, health: Health): void {
-  const report = (c: Context, sent: unknown, output: unknown): Response => {
+function ignoredScopes({ req }: Context): string[] {
+  return foreignScopes(req).map(({ part, why }) => `${part} is ignored: ${why}`);
+}
+
+function addReports(app: Hono, { health, untilListed }: Parts): void {
+  const report = async (c: Context, sent: unknown, output: unknown): Promise<Response> => {
     const [id, status] = [c.req.param("id") ?? "", CHECK_STATUSES.find((known) => known === sent)];
     if (status === undefined) throw new ConsulError(400, `Invalid check status: '${String(sent)}'`);
+    const isChange = health.checks().some(({ running }) => running.check.id === id && running.result.status !== status);
     if (!health.report(id, { status, output: typeof output === "string" ? output : "" })) throw unknown("check", id);
+    if (isChange) await untilListed();
     return empty();
   };
   for (const [verb, status] of Object.entries({ pass: "passing", warn: "warning", fail: "critical" }))
-    route(app, "PUT", `/v1/agent/check/${verb}/:id{.+}`, (c) => report(c, status, c.req.query("note")));
+    route(app, "PUT", `/v1/agent/check/${verb}/:id{.+}`, async (c) => report(c, status, c.req.query("note")));
   route(app, "PUT", "/v1/agent/check/update/:id{.+}", async (c) => {
     const { status = "", output } = (plainKeys(await bodyOf(c)) ?? {}) as { status?: unknown; output?: unknown };
     return report(c, status, output);

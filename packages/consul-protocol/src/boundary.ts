@@ -1,0 +1,147 @@
+/**
+ * What Patina does with each part of Consul's discovery API. The manual's page is generated from this table, and a test sends each entry.
+ * The fields and the scopes come from the tables that the agents use, so the two cannot disagree.
+ */
+import { CHECK_FIELDS, type Fields, plainKey, SERVICE_FIELDS } from "./fields.js";
+import { carried, harmless, LISTED_FIELDS, type Treatment, unsupported } from "./listed-fields.js";
+import { SCOPES } from "./scopes.js";
+
+export interface Entry extends Treatment {
+  /** A `reported` part is ignored, and the registrar says so. A `refused` one gets status 400. An `unanswered` name gets no records. */
+  readonly reaction?: "reported" | "refused" | "unanswered";
+}
+
+export type Entries = Readonly<Record<string, Entry>>;
+
+/** Consul's spelling of the fields that have more than one capital letter. */
+const SPELLINGS =
+  `AI AliasNode AliasService CheckID DeregisterCriticalServiceAfter DisableRedirects DockerContainerID EnableTagOverride
+  FailuresBeforeCritical FailuresBeforeWarning GRPC GRPCUseTLS H2PING H2PingUseTLS HTTP ID OSService OutputMaxSize ScriptArgs ServiceID
+  SocketPath SuccessBeforePassing TaggedAddresses TCP TCPUseTLS TLSServerName TLSSkipVerify TTL UDP`.split(/\s+/);
+/** The registrar reports these too, although ignoring them changes no lookup. */
+const HARMLESS_FIELDS = ["locality", "token", "id", "serviceid"];
+/** Only Patina has this field. */
+const OWN_FIELD = "weight";
+
+function entriesOf(fields: Fields): Entries {
+  const spelt = (key: string): string =>
+    SPELLINGS.find((name) => plainKey(name) === key) ?? key.charAt(0).toUpperCase() + key.slice(1);
+  const ofConsul = Object.entries(fields).filter(([key]) => key !== OWN_FIELD);
+  return Object.fromEntries(ofConsul.map(([key, handling]) => [spelt(key), entryOf(key, handling)]));
+}
+
+function entryOf(key: string, handling: Fields[string]): Entry {
+  if (handling.kind === "followed") return carried(key === "weights" ? LISTED_FIELDS.service["Weights"]?.note : "");
+  if (handling.kind === "of-kind") return carried(`only in a check with \`${handling.check.toUpperCase()}\``);
+  if (handling.kind === "reported" && handling.only?.includes("request") === false)
+    return carried(`only in a request, since ${handling.why}`);
+  return { ...(HARMLESS_FIELDS.includes(key) ? harmless : unsupported)(handling.why), reaction: handling.kind };
+}
+
+function scopeEntries(part: "parameters" | "header"): Entries {
+  return Object.fromEntries(
+    Object.values(SCOPES).flatMap(({ [part]: names = [], own, why }) => {
+      const accepted = own.length === 0 ? "" : `, so it accepts ${own.map((it) => `\`${it}\``).join(" and ")}`;
+      return [names].flat().map((name) => [name, refused(why + accepted)]);
+    }),
+  );
+}
+
+const refused = (note: string): Entry => ({ ...unsupported(note), reaction: "refused" });
+const unanswered = (note: string): Entry => ({ ...unsupported(note), reaction: "unanswered" });
+
+const LOCAL_READ = harmless("every lookup reads the agent's own copy");
+const OTHER_ROUTES = harmless("Consul's lookups ignore it too");
+const NO_MESH = unanswered("Patina has no service mesh");
+const NO_NODES = unanswered("Patina's DNS has no node names");
+const TOKEN = carried("a Patina token with the right `discover`");
+
+export const BOUNDARY = {
+  serviceDefinition: entriesOf(SERVICE_FIELDS),
+  checkDefinition: entriesOf(CHECK_FIELDS),
+  ...LISTED_FIELDS,
+  lookupParameter: {
+    dc: carried("the region"),
+    datacenter: carried("the same as `dc`"),
+    passing: carried(),
+    tag: carried(),
+    filter: carried("`matches`, `any` and `all` are refused"),
+    index: carried(),
+    wait: carried(),
+    pretty: carried(),
+    token: TOKEN,
+    stale: LOCAL_READ,
+    max_stale: LOCAL_READ,
+    leader: LOCAL_READ,
+    cached: LOCAL_READ,
+    "merge-central-config": harmless("it only affects the proxies of the service mesh"),
+    "relay-factor": OTHER_ROUTES,
+    "local-only": OTHER_ROUTES,
+    connect: OTHER_ROUTES,
+    global: OTHER_ROUTES,
+    consistent: unsupported("the lookup is answered, but may lack a recent change on another host"),
+    near: unsupported("the lookup returns the same machines, but sorts them by region and id"),
+    "node-meta": unsupported("only `region:REGION` matches, and any other key gives an empty list"),
+    ...scopeEntries("parameters"),
+  },
+  agentParameter: {
+    "replace-existing-checks": carried("the checks inside an earlier registration are replaced even without it"),
+    enable: carried(),
+    reason: carried(),
+    note: carried(),
+    format: carried(),
+    filter: refused("filter the list yourself, or ask the catalog"),
+    hash: refused("wait for changes at `/v1/health/service/NAME`"),
+  },
+  requestHeader: {
+    "X-Consul-Token": TOKEN,
+    Authorization: TOKEN,
+    Accept: carried("`text/plain` has the effect of `format=text`"),
+    "Accept-Encoding": harmless("responses are not compressed"),
+    "Content-Type": harmless("every body is read as JSON"),
+    "Cache-Control": LOCAL_READ,
+    ...scopeEntries("header"),
+  },
+  responseHeader: {
+    "X-Consul-Index": carried(),
+    "X-Consul-LastContact": carried("the age of the answer"),
+    "X-Consul-KnownLeader": carried("always `true`"),
+    "X-Consul-Effective-Consistency": carried("repeats the mode that the client asked for"),
+    "X-Consul-Query-Backend": carried("always `blocking-query`"),
+    "X-Consul-Default-ACL-Policy": carried("always `allow`, even if the listener requires a token"),
+    "X-Cache": carried("always `MISS`, if the request has `cached`"),
+    Age: harmless("never sent, since it belongs to a cache hit"),
+    "X-Consul-Results-Filtered-By-ACLs": harmless(
+      "never sent, since Patina refuses a lookup instead of hiding results",
+    ),
+    "X-Consul-ContentHash": unsupported("never sent, since `hash` is refused"),
+    "X-Consul-Translate-Addresses": unsupported("never sent, since every region gets the same address for a machine"),
+  },
+  dnsName: {
+    "APP.service.consul": carried(),
+    "TAG.APP.service.consul": carried(),
+    "APP.service.REGION.consul": carried(),
+    "APP.service.REGION.dc.consul": carried(),
+    "_APP._tcp.service.consul": carried(),
+    "_APP._TAG.service.consul": carried(),
+    "APP.query.consul": carried("the app with this name, whatever a prepared query in Consul says"),
+    "_APP._tcp.query.consul": carried("the same as `APP.query.consul`"),
+    "APP.query.REGION.consul": unanswered("Patina has no prepared queries"),
+    "_APP._tcp.consul": unanswered("add the label `service`"),
+    "APP.service.NAME.port.consul": unanswered("a machine has only the default port"),
+    "APP.service.NAME.peer.consul": unanswered(SCOPES.peer.why),
+    "APP.service.NAME.sg.consul": unanswered(SCOPES.group.why),
+    "APP.service.NAME.ns.consul": unanswered("leave out the namespace, even if it is `default`"),
+    "APP.service.NAME.ap.consul": unanswered("leave out the partition, even if it is `default`"),
+    "APP.service.NAME.REGION.consul": unanswered("this is the older form of a name with a namespace"),
+    "NODE.node.consul": NO_NODES,
+    "NODE.node.REGION.consul": NO_NODES,
+    "NODE.node.NAME.peer.consul": NO_NODES,
+    "HEX.addr.REGION.consul": unanswered("the targets of Patina's SRV records are named `ip-HEX.consul`"),
+    "APP.connect.consul": NO_MESH,
+    "APP.virtual.consul": NO_MESH,
+    "APP.ingress.consul": NO_MESH,
+    "ADDRESS.in-addr.arpa": unsupported("reverse lookups get REFUSED"),
+    "ADDRESS.ip6.arpa": unsupported("reverse lookups get REFUSED"),
+  },
+} satisfies Record<string, Entries>;

@@ -12,6 +12,7 @@ import { Borders } from "./index/borders.js";
 import { featureContext } from "./feature-context.js";
 import * as features from "./features.js";
 import { Doubts } from "./regions/doubts.js";
+import { recordOwnName } from "./own-name.js";
 import { introduceRouters, introduceToExistingRegions } from "./regions/introductions.js";
 import { logContacts, recordRegionOutages } from "./regions/outages.js";
 import { Resolving } from "./placement/resolving.js";
@@ -112,6 +113,7 @@ export class GlobalTier {
     });
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => reloads.close());
+    this.#closing.add(recordOwnName(daemon));
     introduceToExistingRegions(daemon, config.borders.existing_regions, borders, rib);
   }
 }
@@ -136,7 +138,7 @@ function watchLeftOut(
   daemon.watchFinding("quarantined-rows", () => {
     const { size } = rib.quarantine;
     if (size === 0) return undefined;
-    return `placements ignore ${size} invalid rows of the index: \`patina quarantine list\` shows the reasons`;
+    return `lookups are ignoring ${size} invalid rows of the index: \`patina quarantine list\` shows the reasons`;
   });
 }
 
@@ -172,7 +174,7 @@ function watchLost(daemon: Daemon, lost: () => readonly string[]): void {
   const text = (): string | undefined => {
     const names = lost();
     if (names.length === 0) return undefined;
-    return `this router counts ${names.join(", ")} as lost, and sends that traffic to other regions: check that most agents run there, and that routers reach their API`;
+    return `this router counts ${names.join(", ")} as lost: its agents are unreachable, or most of them are down`;
   };
   daemon.watchFinding("lost-region", text, REPORT_LOSS_AFTER_SECONDS);
 }
@@ -187,7 +189,7 @@ function openRib(daemon: Daemon, files: RibFiles, tell: Doubts["tell"]): Rib {
     wallMs: () => systemNow().wallMs,
     onQuarantined: (row) => {
       const { table, app, region, reason, origin } = row;
-      daemon.log.error({ table, app, region, reason, origin }, "a row was quarantined: placements ignore it");
+      daemon.log.error({ table, app, region, reason, origin }, "a row was quarantined: lookups are ignoring it");
       files.saveQuarantine();
       setImmediate(() => tell({ region, reason, ...(app === undefined ? {} : { app }) }));
     },

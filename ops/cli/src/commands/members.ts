@@ -58,7 +58,9 @@ async function members(options: CommonOptions & { region?: string; global?: bool
   for (const cluster of clustersOf(fleet, options)) {
     try {
       const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
-      documents.push(await client.call(API.listMembers));
+      const document = await client.call(API.listMembers);
+      documents.push(document);
+      for (const [node, name] of Object.entries(document.names ?? {})) names.set(node, name);
       const named = cluster === "global" || options.output === "json" ? undefined : await client.call(API.listWorkers);
       for (const { node, worker } of named?.workers ?? []) names.set(node, worker);
     } catch (thrown) {
@@ -87,9 +89,13 @@ async function members(options: CommonOptions & { region?: string; global?: bool
       names.get(nodeId),
     ]),
   ]);
-  print(options.output, documents, () => renderTable(["cluster", "node", "state", "gossip", "api", "worker"], rows));
+  print(options.output, documents, () => renderTable(["cluster", "node", "state", "gossip", "api", "name"], rows));
   for (const { cluster, self } of documents)
-    note(pc.dim(`${cluster.name}: generation ${cluster.generation}, as seen by ${self.nodeId.slice(0, 8)}`));
+    note(
+      pc.dim(
+        `${cluster.name}: generation ${cluster.generation}, as seen by ${names.get(self.nodeId) ?? self.nodeId.slice(0, 8)}`,
+      ),
+    );
 }
 
 function clustersOf(fleet: Fleet, { region, global }: { region?: string; global?: boolean }): string[] {

@@ -95,12 +95,13 @@ export async function findHost(
     agents.toSorted((a, b) => Number(a.name === given) - Number(b.name === given)),
     cluster,
   );
-  const { self, members, unheard = [], evicted = [] } = await client.call(API.listMembers);
+  const { self, members, unheard = [], evicted = [], names = {} } = await client.call(API.listMembers);
   const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
   const apis = new Map([self, ...members].map(({ nodeId, meta }) => [nodeId, meta.api]));
   const namedApi = agents.find(({ name }) => name === given)?.api;
   const named = [
     ...workers.flatMap(({ worker, node }) => (worker === given ? node : [])),
+    ...Object.keys(names).filter((node) => names[node] === given),
     ...[...apis].flatMap(([node, api]) => (api === namedApi || URL.parse(api)?.hostname === given ? node : [])),
   ];
   const all = [...apis.keys(), ...unheard.map(({ nodeId }) => nodeId), ...evicted, ...(isNodeId(given) ? [given] : [])];

@@ -251,11 +251,11 @@ async function findCluster(name: string, apis: readonly string[], before: Fleet 
 async function clusterAt(api: string, timeoutMs: number, signal?: AbortSignal): Promise<Cluster> {
   const client = new PatinaClient(api, { timeoutMs });
   const options = signal === undefined ? {} : { signal };
-  const { cluster, self, members, unheard: enlisted = [] } = await membersAt(api, timeoutMs, options);
+  const { cluster, self, members, unheard: enlisted = [], names: ofRouters } = await membersAt(api, timeoutMs, options);
   const setup = await client.callIfThere(API.getFleet, options);
   const { workers = [] } = (await client.callIfThere(API.listWorkers, options)) ?? {};
   const names = new Map(workers.map(({ node, worker }) => [node, worker]));
-  const nameOf = (node: string): string => names.get(node) ?? node.slice(0, 8);
+  const nameOf = (node: string): string => names.get(node) ?? ofRouters?.[node] ?? node.slice(0, 8);
   const unheard = new Map(enlisted.map(({ nodeId }) => [nodeId, nameOf(nodeId)]));
   const agentsOf = (some: readonly Member[]): FleetAgent[] =>
     some

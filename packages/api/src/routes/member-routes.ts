@@ -16,7 +16,10 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     const evicted = members
       .filter((it) => (it.state === "dead" || it.state === "left") && agent.eviction(it.nodeId) === undefined)
       .map(({ nodeId }) => nodeId);
-    return { cluster: agent.cluster, self: agent.self(), members, unheard, evicted };
+    const routers = agent.fleet.role === "global" ? agent.enlisted() : [];
+    const named = routers.flatMap(({ nodeId, worker }) => (worker === null ? [] : [[nodeId, worker] as const]));
+    const names = named.length === 0 ? {} : { names: Object.fromEntries(named) };
+    return { cluster: agent.cluster, self: agent.self(), members, unheard, evicted, ...names };
   });
 
   serve(app, API.getFleet, async () => {

@@ -80,6 +80,10 @@ export const clusterRoutes = declare({
           .optional()
           .describe(`Members that gossip does not know, and that the cluster still waits for. ${NEWER}`),
         evicted: strings().optional().describe(NEWER),
+        names: z
+          .record(z.string(), z.string())
+          .optional()
+          .describe(`At a router: the names of the routers that have one, by node id. ${NEWER}`),
       }),
     ),
   },

@@ -1,7 +1,7 @@
 /** What this agent knows of its cluster's members and backup without asking anyone. */
 import { hlcToMs } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { shellWord } from "@patina/health";
+import { GLOBAL, shellWord } from "@patina/health";
 import type { ClusterReport, WorkerState } from "./documents.js";
 
 /** The other unwell agents are only counted. */
@@ -61,10 +61,13 @@ export class Roster {
     const [departure, namesakes] = [store.members.departure(node), this.#namesakesOf(node)];
     const successor = namesakes.find((other) => this.#members.get(other)?.state === "alive");
     const name = shellWord(store.workers.all().get(node) ?? "");
+    // A router without a name is shown by its address, which the command does not accept with its port.
+    const needsNode = store.cluster.name === GLOBAL && (namesakes.length > 0 || !store.workers.all().has(node));
     return {
       ...(departure && { forMs: Math.max(0, Math.round(this.#daemon.now().wallMs - hlcToMs(departure.hlc))) }),
       ...(successor !== undefined && { successor: this.#placeOf(successor) }),
       ...(namesakes.length > 0 && { removal: `patina workers remove ${name} --former --region ${store.cluster.name}` }),
+      ...(needsNode && { removal: `patina workers remove ${node.slice(0, 8)} --global` }),
     };
   }
 

@@ -40,6 +40,8 @@ const machine = z.object({
   api: z.url().optional(),
   /** A router on a worker's host, which has other ports and its own user. */
   shares_host: z.literal(true).optional(),
+  /** A router whose configuration has its name. One that 0.4.0 added stays without it, because it may own rows under its node id. */
+  named: z.literal(true).optional(),
   /** It gives certificates to hosts that enrol. */
   signer: z.boolean().optional(),
   /** How long its certificates are valid, if not the usual time. */
@@ -120,7 +122,7 @@ export class FleetDir {
     const file = join(this.dir, "fleet.json");
     if (!existsSync(file)) {
       throw new AppError("fleet-unknown", `there is no fleet in ${this.dir}`, {
-        hint: "Run `patina fleet init` first, or name its directory with --dir.",
+        hint: "Run `patina fleet init --region REGION` first, or name its directory with --dir.",
       });
     }
     const document = readJsonFile(file, { code: "config-invalid" });
@@ -296,12 +298,12 @@ export class FleetDir {
 
 /** The directory cannot tell whether the hosts have written plain checkpoints since, so the operator has to choose. */
 function unadoptedKey({ dir }: FleetDir, url: string, path: string): AppError {
-  const moveStore = `patina fleet move-store --dir ${dir}`;
+  const moveTo = (store: string): string => `patina fleet move-store --dir ${dir} ${store}`;
   return new AppError(
     "sealing-mismatch",
     `an interrupted command made the key ${path} for ${url}, but no host has received it`,
     {
-      hint: `If that was a move, finish it: \`${moveStore} '${url}'\`. If it was \`fleet init\`, the hosts write plain checkpoints: encrypt them with \`${moveStore} NEW-URL --encrypt\`, or delete that key file to leave them plain.`,
+      hint: `If that was a move, finish it: \`${moveTo(`'${url}'`)}\`. If it was \`fleet init\`, the hosts write plain checkpoints: encrypt them with \`${moveTo("NEW-URL")} --encrypt\`, or delete that key file to leave them plain.`,
     },
   );
 }

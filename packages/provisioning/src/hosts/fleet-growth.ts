@@ -38,9 +38,11 @@ export function collide(a: Machine, b: Machine): boolean {
 
 /** Adds a host, or replaces the one with its name. The first router ends a standalone fleet. Throws `bad-request` for a taken address. */
 export function withMachine(plan: FleetPlan, wanted: Machine): { plan: FleetPlan; machine: Machine } {
-  const machine = markedIfSharing(wanted, plan.machines);
+  const before = plan.machines.find((it) => it.cluster === wanted.cluster && it.name === wanted.name);
+  const isNamed = isRouter(wanted) && (before === undefined || before.named === true);
+  const machine = markedIfSharing(isNamed ? { ...wanted, named: true } : wanted, plan.machines);
   // A known host keeps its place, because the first hosts are everybody's seeds.
-  const place = plan.machines.findIndex((it) => it.cluster === machine.cluster && it.name === machine.name);
+  const place = plan.machines.findIndex((it) => it === before);
   const taken = plan.machines.find((it, at) => at !== place && collide(it, machine));
   if (taken !== undefined) {
     throw new AppError("bad-request", `${taken.cluster} ${taken.name} has the address ${machine.address}`, {

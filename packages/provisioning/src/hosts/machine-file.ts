@@ -142,7 +142,7 @@ function configOf(plan: FleetPlan, machine: Machine, keyName: string | undefined
   const key = keyName === undefined ? {} : { key_file: `${tls}/${keyName}` };
   return {
     node_dir: `${data}/${cluster}/node`,
-    ...(isGlobal ? {} : { worker: name, machine_owners: true }),
+    ...(isGlobal ? machine.named && { worker: name } : { worker: name, machine_owners: true }),
     ...(Object.hasOwn(locations, cluster) ? { location: locations[cluster] } : {}),
     cluster: { name: cluster },
     gossip: {

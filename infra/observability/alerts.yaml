@@ -106,7 +106,7 @@ groups:
         annotations:
           summary: "An agent keeps refusing gossip: {{ $labels.reason }}."
           description: >-
-            A host has an old key, a copied certificate or a wrong gossip.advertise. Run `patina config check` there.
+            A host has an old key, a copied certificate or a wrong gossip.advertise. Run `patina config check FILE` there.
 
       # A checkpoint and a test restore each need a copy of the database, and the write-ahead log may grow to 1 GiB.
       - alert: PatinaDiskLow
@@ -138,7 +138,7 @@ groups:
           severity: ticket
         annotations:
           summary: A member's certificate expires in {{ $value | humanizeDuration }}.
-          description: Replace it with `patina fleet renew` or `patina tls issue --renew`. The agent reads the new files without a restart. An enrolled host needs a running signer.
+          description: Replace it with `patina fleet renew` or `patina tls issue --ca DIR --out DIR --renew`. The agent reads the new files without a restart. An enrolled host needs a running signer.
 
       # Every member needs the new authority before the old one expires. Otherwise all members refuse each other's connections.
       - alert: PatinaAuthorityExpires
@@ -148,7 +148,7 @@ groups:
         annotations:
           summary: An authority that members trust expires in {{ $value | humanizeDuration }}.
           description: >-
-            Run `patina fleet rotate`. By hand: create a new authority with `patina tls ca --replace`, copy the new ca.crt to every member and, for a region, to
+            Run `patina fleet rotate --region REGION`. By hand: create a new authority with `patina tls ca DIR --region REGION --replace`, copy the new ca.crt to every member and, for a region, to
             borders.authorities of every global agent. Then renew all certificates (ops/guide/operate/keys.md). If that is done,
             remove the old authority from ca.crt and copy the file again.
 
@@ -161,7 +161,7 @@ groups:
         annotations:
           summary: A token in use, a join token or a client's certificate expires soon.
           description: >-
-            `patina status` names each. `patina token extend` moves a token's end without a new secret, and `patina tls client` makes
+            `patina status` names each. `patina token extend ID --region REGION` moves a token's end without a new secret, and `patina tls client --ca DIR --out DIR --name NAME --right read` makes
             another certificate (ops/guide/operate/keys.md).
 
       # The files do not match, are not valid now, or can be read by other users. The agent keeps using the loaded ones.
@@ -174,7 +174,7 @@ groups:
           summary: An agent cannot load its certificate and key files.
           description: >-
             Its log names the file and the problem. The agent runs with the old files, but would not start again. Run
-            `patina tls issue --renew` and copy all four files (ops/guide/operate/keys.md).
+            `patina tls issue --ca DIR --out DIR --renew` and copy all four files (ops/guide/operate/keys.md).
 
       # The agent still hears that others are alive, but receives no changes: its data gets old.
       - alert: PatinaCutOff
@@ -185,7 +185,7 @@ groups:
         annotations:
           summary: An agent has no connection to any other member.
           description: >-
-            Usual causes are an expired certificate (`patina tls show`), a blocked TCP port, or an incompatible release. The logs of
+            Usual causes are an expired certificate (`patina tls show FILE`), a blocked TCP port, or an incompatible release. The logs of
             both sides say which connection was refused, and why.
 
       # The same findings make `patina status` fail, and the web page red.
@@ -264,8 +264,8 @@ groups:
         annotations:
           summary: Records of deleted rows pile up, because a member has not reported its versions for hours.
           description: >-
-            `patina members` shows members that are down or not connected. Bring the member back, or evict it with `patina members
-            evict`.
+            `patina members` shows members that are down or not connected. Bring the member back, or evict it with `patina workers
+            remove NAME --keep-rows`.
 
   - name: patina-regions
     rules:

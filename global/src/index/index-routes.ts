@@ -108,7 +108,7 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
 const HINTS: Partial<Record<Refusal["code"], string>> = {
   "request-late": "Is the clock of this agent behind those of the region's other agents?",
   "region-replaced":
-    "Restart the agents of the old generation: they begin from the new one's checkpoint. If the region started over without its checkpoints, run `patina region readmit`.",
+    "Restart the agents of the old generation: they begin from the new one's checkpoint. If the region started over without its checkpoints, run `patina region readmit --region REGION`.",
 };
 
 /** Throws the refusal. */

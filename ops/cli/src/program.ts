@@ -19,7 +19,7 @@ Exit status: 0 done · 1 failed · 2 usage · 3 not there · 4 unreachable · 5 
 /** With a known first `word`, the program has only that command. */
 export async function programFor(word: string | undefined, complain: (text: string) => void = note): Promise<Command> {
   const program = new Command("patina")
-    .description("Patina, a regional cluster control plane: where does each app run?")
+    .description("Patina is a multi-region service discovery system.")
     .version(version)
     .showSuggestionAfterError()
     // Commander exits with 1 for usage errors. This command has its own exit status for them.

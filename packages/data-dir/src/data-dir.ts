@@ -191,7 +191,7 @@ function nextIdentity(path: string, wallMs: number, named: NodeId | undefined): 
   const before = readIdentity(path);
   if (before !== undefined && named !== undefined && before.nodeId !== named) {
     throw new AppError("config-invalid", `the certificate is for node ${named}, and ${path} is node ${before.nodeId}`, {
-      hint: "Give the certificate's node its own directory. Only if this one is from the same fleet, issue a certificate for it: `patina tls issue --node-dir DIR`.",
+      hint: "Give the certificate's node its own directory. Only if this one is from the same fleet, issue a certificate for it: `patina tls issue --node-dir DIR --ca DIR --out DIR`.",
     });
   }
   return {

@@ -77,7 +77,7 @@ function joinRepeats(findings: readonly Finding[]): Finding[] {
   });
 }
 
-function joined({ name, cluster, subject, severity, detail }: Finding, same: readonly Finding[]): Finding {
+function joined({ name, cluster, subject, severity, detail, runbook }: Finding, same: readonly Finding[]): Finding {
   const agents = same.reduce((sum, it) => sum + it.count, 0);
   const names = someOf(
     same
@@ -94,7 +94,7 @@ function joined({ name, cluster, subject, severity, detail }: Finding, same: rea
           text: `${cluster} ${names}: ${name === "unready-agent" ? "not ready: " : ""}${detail}`,
           detail,
         };
-  return { ...findingOf(name, cluster, { agent: cluster, severity, count: agents, ...words }), effects: same };
+  return { ...findingOf(name, cluster, { agent: cluster, severity, runbook, count: agents, ...words }), effects: same };
 }
 
 function append<K>(lists: Map<K, Finding[]>, key: K, finding: Finding): void {

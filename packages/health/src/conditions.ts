@@ -50,7 +50,7 @@ export function lossOf(cluster: string): FindingName {
 
 function ofContact({ cluster, agents, isAllAsked, failure, unheardMs }: ClusterFacts): Found[] {
   if (unheardMs === null) {
-    const detail = "The routers trust this region, and wait for its first agent";
+    const detail = "The routers trust this region, and are waiting for its first agent";
     return [["unstarted-region", { detail, text: `${cluster} has not reported to the routers yet` }]];
   }
   const found: Found[] = [];
@@ -61,7 +61,7 @@ function ofContact({ cluster, agents, isAllAsked, failure, unheardMs }: ClusterF
     const ofAgents =
       others.length === 0
         ? `${only?.name} does not answer, and is its only agent`
-        : `does not answer: all ${agents.length} agents are silent`;
+        : `does not answer: all ${agents.length} agents are unreachable`;
     const text = `${cluster} ${isAllSilent ? ofAgents : `does not answer the routers: ${failure}`}`;
     const title = `${cluster === GLOBAL ? "The global tier" : cluster} does not answer`;
     found.push([lossOf(cluster), { title, text, detail: heartbeat || "Routers get no answer from its agents" }]);
@@ -80,7 +80,7 @@ function ofState(cluster: string, facts: AgentFacts): Found[] {
     [name, { agent, count: agents, text: `${who} ${text}`, ...more }],
   ];
   const absent = {
-    detail: forMs === undefined ? "" : `It has been missed for ${duration(forMs)}`,
+    detail: forMs === undefined ? "" : `It has been unreachable for ${duration(forMs)}`,
     ...(removal !== undefined && { remedy: `${IF_GONE} \`${removal} --dry-run\`` }),
   };
   const since = forMs === undefined ? "" : ` (for ${duration(forMs)})`;
@@ -90,10 +90,10 @@ function ofState(cluster: string, facts: AgentFacts): Found[] {
     case "expired":
       return about(
         "expired-certificate",
-        "has an expired certificate: run `patina fleet renew`. An enrolled host asks a signer by itself, and logs a refusal",
+        "has an expired certificate: run `patina fleet renew`. An enrolled host renews its own certificate once a signer accepts it",
       );
     case "untrusted":
-      return about("unknown-authority", "has a certificate of an unknown authority");
+      return about("unknown-authority", "has a certificate from an unknown CA");
     case "unready": {
       const why = reasons?.join("; ") ?? "no reason given";
       return about("unready-agent", `is not ready: ${why}`, { detail: why });
@@ -104,9 +104,9 @@ function ofState(cluster: string, facts: AgentFacts): Found[] {
         title: titleOf(cluster, agent, agents, "is stopped"),
       });
     case "silent": {
-      const way = through === undefined ? "" : ` at ${through}: it is down, or the way to it is`;
+      const way = through === undefined ? "" : ` at ${through}: either the agent or the network path is down`;
       if (successor === undefined) return about("silent-agent", `does not answer${way}${since}`, absent);
-      const namesake = `Its name is also that of ${successor}, which runs. If the silent host is gone: ${removal}`;
+      const namesake = `Its name is also used by ${successor}, which is running. If the unreachable host is permanently gone, run \`${removal}\``;
       return about("silent-agent", `does not answer${way}. ${namesake}`, { ...absent, detail: namesake });
     }
   }
@@ -127,11 +127,11 @@ function ofMembers({ cluster, revoked = [], unheard = [], cut }: ClusterFacts): 
   return [
     ...revoked.map((agent): Found => [
       "revoked-agent",
-      { agent, text: `${cluster} ${agent} was revoked, and still runs` },
+      { agent, text: `${cluster} ${agent} was revoked, but is still running` },
     ]),
     ...unheard.map(({ name: agent, removal }): Found => {
-      const remedy = `If that host is gone: ${removal}`;
-      const text = `${cluster} waits for ${agent}, which it has not heard from. ${remedy}`;
+      const remedy = `If that host is permanently gone, run \`${removal}\``;
+      const text = `${cluster} is waiting for ${agent}, which it has not heard from. ${remedy}`;
       return ["unheard-member", { agent, remedy, text }];
     }),
     ...given("divided-cluster", divided && `${divided}. Check the network and the gossip port between them`),
@@ -140,9 +140,9 @@ function ofMembers({ cluster, revoked = [], unheard = [], cut }: ClusterFacts): 
 
 function ofStore({ cluster, backup, waiting, pendingRestore, unstartedRestore }: ClusterFacts): Found[] {
   const [waitingMs, ageMs] = [backup?.waitingMs ?? 0, backup?.ageMs ?? 0];
-  const unsaved = `changes of ${cluster} have waited for a checkpoint for ${duration(waitingMs)}, and would be lost with it`;
+  const unsaved = `the backup of ${cluster} is ${duration(waitingMs)} behind`;
   return [
-    ...given("waiting-agents", waiting && `${cluster} has agents without data that wait, because ${waiting}`),
+    ...given("waiting-agents", waiting && `${cluster} has agents that are waiting for their data, because ${waiting}`),
     ...given("pending-restore", pendingRestore && pendingText(cluster, pendingRestore)),
     ...given(
       "unstarted-restore",
@@ -160,7 +160,7 @@ function ofStore({ cluster, backup, waiting, pendingRestore, unstartedRestore }:
 function ofObserver({ cluster, storeFailure, refusal, ownEnding, unreached, partialView }: ClusterFacts): Found[] {
   const source = unreached?.seenBy === undefined ? "unknown" : `as ${unreached.seenBy} sees it`;
   const why = unreached?.isUnasked === true ? "cannot be asked through a local socket" : "this host cannot reach";
-  const unread = `the store of ${cluster} cannot be read from here, so only its agents' logs say whether they wait`;
+  const unread = `the store of ${cluster} cannot be read from here, so it is unknown whether its agents are waiting for a checkpoint`;
   const unchecked = `${cluster} refuses this credential, so only the readiness of its agents is checked`;
   return [
     ...given("partial-view", partialView && `other regions may be missing from this report, because ${partialView}`),

@@ -28,7 +28,7 @@ export interface Finding {
 }
 
 export type Particulars = Pick<Finding, "text"> &
-  Partial<Pick<Finding, "severity" | "count" | "title" | "detail" | "impact" | "remedy" | "apps">> & {
+  Partial<Pick<Finding, "severity" | "count" | "title" | "detail" | "impact" | "remedy" | "runbook" | "apps">> & {
     readonly agent?: string;
   };
 
@@ -50,8 +50,21 @@ export function findingOf(name: string, cluster: string, { agent, ...own }: Part
     detail: "",
     ...adviceOf(name, cluster, isOne ? workerOf(agent) : undefined),
     ...own,
+    ...withOwnRunbook(own),
     effects: [],
   };
+}
+
+/** A kind with several causes has several runbooks. An agent then ends its text with the right one, which replaces the kind's. */
+const OWN_RUNBOOK = /[.:;,]? [Ss]ee (ops\/[\w/-]+\.md(?:#[\w-]+)?)\.?$/;
+
+export function runbookIn(text: string): { readonly runbook?: string } {
+  const runbook = OWN_RUNBOOK.exec(text)?.[1];
+  return runbook === undefined ? {} : { runbook };
+}
+
+function withOwnRunbook({ text, detail = "" }: Particulars): Partial<Finding> {
+  return { ...runbookIn(text), text: text.replace(OWN_RUNBOOK, ""), detail: detail.replace(OWN_RUNBOOK, "") };
 }
 
 /** A router has no machines, so these findings mean something else in the global tier. */
@@ -81,7 +94,12 @@ export function adviceOf(
 }
 
 export function remedyIn(cluster: string, remedy: string): string {
-  return remedy.replace("CLUSTER", cluster === GLOBAL ? "--global" : `--region ${cluster}`);
+  return remedy.replace("CLUSTER", clusterFlag(cluster));
+}
+
+/** The flag that selects a cluster in a command. */
+export function clusterFlag(cluster: string): string {
+  return cluster === GLOBAL ? "--global" : `--region ${cluster}`;
 }
 
 export function titleOf(cluster: string, agent: string, agents: number, predicate: string): string {

@@ -24,7 +24,18 @@ export {
   GLOBAL,
   type HurtApps,
 } from "./facts.js";
-export { adviceOf, APPS, type Finding, nextStepOf, remedyIn, shellWord, withEffects, workerOf } from "./finding.js";
+export {
+  adviceOf,
+  APPS,
+  clusterFlag,
+  type Finding,
+  nextStepOf,
+  remedyIn,
+  runbookIn,
+  shellWord,
+  withEffects,
+  workerOf,
+} from "./finding.js";
 export { causeText, judgeFleet } from "./judge.js";
 export { ALERTED_SEVERITIES, type FindingName, KINDS, SEVERITIES, type Severity, severityOf } from "./kinds.js";
 export { isSupported } from "./releases.js";

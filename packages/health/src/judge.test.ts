@@ -104,6 +104,15 @@ test("the advice for a silent host can be pasted, and spares another host of its
   );
 });
 
+test.each([[["a"]], [["a", "b"]]])("the runbook that the agents %j name is the finding's only one", (names) => {
+  const agents = names.map((it) =>
+    saying(it, "unrestorable-backup", "writes are missing. See ops/runbooks/old-disk.md"),
+  );
+  expect(judgeFleet({ clusters: [asked("iad", agents)] })).toMatchObject([
+    { text: `iad ${names.join(", ")}: writes are missing`, runbook: "ops/runbooks/old-disk.md" },
+  ]);
+});
+
 test("no finding is lost or goes below a milder one", () => {
   const name = fc.constantFrom(...(Object.keys(KINDS) as FindingName[]));
   const agents = fc.array(fc.tuple(name, fc.constantFrom("syd", "iad", "x")), { maxLength: 30 });

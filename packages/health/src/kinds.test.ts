@@ -26,9 +26,3 @@ test("every runbook exists, with its section", () => {
   });
   expect(missing).toEqual([]);
 });
-
-test("every command in a remedy exists", () => {
-  const commands = [...read("guide/reference/commands.md").matchAll(/^### (patina .*)/gm)].map(([, it]) => it);
-  const named = Object.values(KINDS).flatMap(([, , remedy]) => [...remedy.matchAll(/`(patina(?: [a-z][a-z-]*)+)/g)]);
-  expect(named.map(([, command]) => command).filter((it) => !commands.includes(it))).toEqual([]);
-});

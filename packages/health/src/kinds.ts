@@ -15,7 +15,7 @@ export type Severity = (typeof SEVERITIES)[number];
 type Kind = readonly [severity: Severity, title: string, remedy: string, runbook: string, impact: string];
 
 // Remedies that several kinds share.
-const DOCTOR = "Test the store with `patina checkpoint doctor`";
+const DOCTOR = "Test the store with `patina checkpoint doctor CLUSTER`";
 export const MEMBERS = "See which agents are reachable with `patina members CLUSTER`";
 const WORKERS = "List the workers with `patina workers list CLUSTER`";
 /** A silent host may only be cut off, and a removal deletes its machines. So the advice ends with the dry run. */
@@ -57,7 +57,7 @@ const ALERTED = {
   "failing-checkpoints":  ["problem", "cannot write checkpoints", DOCTOR, "guide/operate/store.md#when-the-store-fails", BACKUP],
   "unrestorable-backup":  ["problem", "may be unable to restore the backup", "Test a restore with `patina checkpoint verify CLUSTER`", "runbooks/damaged-checkpoint.md",
                            "Traffic is not affected, but a restore could fail or lose data"],
-  "former-store":         ["warning", "is still configured with the previous checkpoint store", "Name the new store in the agent's configuration file, and restart the agent", "guide/operate/store.md#moving-to-another-store-or-key", NONE],
+  "former-store":         ["warning", "is still configured with the previous checkpoint store", "Set checkpoint.store to the new store, and restart the agent", "guide/operate/store.md#moving-to-another-store-or-key", NONE],
   "ignored-proxy":        ["warning", "ignores the host's HTTP proxy", "Configure the proxy in the agent's configuration file, and restart the agent", "guide/operate/host.md#a-proxy", NONE],
   "unusable-api":         ["warning", "has an address that routers cannot use", "Correct api.advertise, and restart the agent", "guide/operate/host.md",
                            "Traffic is not affected as long as routers can reach another agent in the region"],

@@ -35,5 +35,5 @@ export function someOf(names: readonly string[], total: number): string {
 
 /** What the loss of a cluster would cost now. */
 export function backlogText(waitingMs: number): string {
-  return waitingMs === 0 ? "up to date" : `changes wait for ${duration(Math.max(1000, waitingMs))}`;
+  return waitingMs === 0 ? "up to date" : `${duration(Math.max(1000, waitingMs))} behind`;
 }

@@ -121,7 +121,7 @@ function matchAll(db: Database, names: readonly string[], tables: readonly Table
   const lacking = matches.filter((it) => typeof it === "string");
   if (lacking.length === 0) return matches.filter((it) => typeof it !== "string");
   throw new AppError("schema-conflict", `the region lacks ${lacking.join("; ")}`, {
-    hint: "Apply Corrosion's schema first: patina schema apply. Corrosion keeps tables that have left its schema: leave those out with --without TABLE.",
+    hint: "Apply Corrosion's schema first: patina schema apply FILE --region REGION. Corrosion keeps tables that have left its schema: leave those out with --without TABLE.",
   });
 }
 

@@ -141,6 +141,6 @@ function textOf(path: string, variable: string): string {
 function unreadable(variable: string, cause: unknown): AppError {
   return new AppError("config-invalid", `${variable}: ${messageOf(cause)}`, {
     cause,
-    hint: "`patina tls client` writes such a directory.",
+    hint: "`patina tls client --ca DIR --out DIR --name NAME --right read` writes such a directory.",
   });
 }

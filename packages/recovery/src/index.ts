@@ -22,7 +22,7 @@ export { keepFleetMark, refuseForeignDatabase } from "./own-database.js";
 export { claimantOf, PLAINTEXT } from "./claimant.js";
 export { askAgents } from "./procedures/agents.js";
 export { testRestorePrefix } from "./procedures/checkpoint-store.js";
-export { locateFleetStore, openFleetStore } from "./procedures/fleet-store.js";
+export { locateFleetStore, openFleetStore, namedStore } from "./procedures/fleet-store.js";
 export { type KeyOwner, refuseUnusedStore, storesOf } from "./procedures/rotation-guard.js";
 export type { RestoreCluster, RestoredCluster } from "./procedures/request.js";
 export { readmitRegion, restoreCluster } from "./procedures/restore-cluster.js";

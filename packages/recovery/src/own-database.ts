@@ -30,7 +30,7 @@ export async function refuseForeignDatabase(
     "data-dir-foreign",
     `${path} belongs to another fleet: its authority is unknown to this ${cluster.name}`,
     {
-      hint: `Move ${nodeDir} away, and start the agent again: it then gets this fleet's data. \`patina region restore --source URL\` copies another fleet's.`,
+      hint: `Move ${nodeDir} away, and start the agent again: it then gets this fleet's data. \`patina region restore --source URL --region ${cluster.name} --from latest\` copies another fleet's.`,
     },
   );
 }

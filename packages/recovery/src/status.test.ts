@@ -107,9 +107,21 @@ test("a backlog is a fault once it is a minute old and an attempt has failed, un
   cluster.nowMs += 1000;
   expect(cluster.standing.fault).toBeUndefined();
   cluster.standing.onFailed("take");
-  expect(cluster.standing.fault).toContain("waiting for a checkpoint");
+  expect(cluster.standing.fault).toContain("checkpoints are failing");
   cluster.take(cluster.nowMs);
   expect(cluster.standing.fault).toBeUndefined();
+});
+
+test.each([
+  ["EPERM: operation not permitted, open '/store/iad/a.tmp'", "operation not permitted"],
+  ["refused Credential=AKIA/x, Signature=abc\nmore", "refused Credential=…, Signature=…"],
+  ["no answer from http://user:secret@proxy", "no answer from http://proxy"],
+])("a failed checkpoint quotes %j without the object or a credential", async (cause, quoted) => {
+  const cluster = new Cluster("a");
+  await cluster.behind();
+  const details = { object: "iad/a" };
+  cluster.standing.onFailed("take", new AppError("object-store", `cannot write iad/a in URL: ${cause}`, { details }));
+  expect(cluster.standing.refusal).toBe(`the last checkpoint failed: cannot write an object in URL: ${quoted}`);
 });
 
 test("a base that has failed is a fault after 15 minutes, although deltas go on, until any member takes one", async () => {

@@ -26,6 +26,8 @@ const REFUSED_SECONDS_MAX = 15;
 /** Deltas go on meanwhile, and other members try too. */
 const BASE_FAILS_FOR_MS_MAX = 15 * 60_000;
 
+const REASON_CHARS_MAX = 400;
+
 export class CheckpointStatus {
   readonly #store: CheckpointStatusOptions["store"];
   readonly #clock: Pick<StoreClock, "estimateMs" | "doubt">;
@@ -39,7 +41,7 @@ export class CheckpointStatus {
   #failures = { take: 0, drill: 0, prune: 0, check: 0 };
   /** The newest checkpoint when this agent last failed to take one. */
   #failedAfter: string | undefined;
-  /** The code of that failure. Its message names an object, and would differ from agent to agent. */
+  /** The reason for that failure. */
   #failure = "";
   /** The first of the failed bases since the newest one, and the reason of the last. */
   #failedBase: { readonly after: string | undefined; readonly atMs: number; readonly reason: string } | undefined;
@@ -55,7 +57,7 @@ export class CheckpointStatus {
     this.#failures = { ...this.#failures, [work]: this.#failures[work] + 1 };
     if (work !== "take") return;
     this.#failedAfter = this.#covered.manifest;
-    this.#failure = asAppError(error).code;
+    this.#failure = reasonOf(error);
   }
 
   /** Returns the outcome of the base. */
@@ -84,17 +86,17 @@ export class CheckpointStatus {
       base.after === this.#newestBase &&
       this.#clock.estimateMs() - base.atMs > BASE_FAILS_FOR_MS_MAX
     )
-      return `this agent has failed to take a base, and no member has taken one since: ${base.reason}`;
+      return `this agent failed to write a full checkpoint, and no other agent has written one since: ${base.reason}`;
     if (this.#failedAfter !== this.#covered.manifest || this.look().behindSeconds <= BEHIND_SECONDS_MAX)
       return undefined;
-    return "changes have been waiting for a checkpoint for more than a minute, and this agent cannot take one: its log has the reason, and `patina checkpoint doctor` tests the store";
+    return `the backup is more than a minute behind, because checkpoints are failing: ${this.#failure}`;
   }
 
   /** Set from a failed attempt until any member takes a checkpoint, so that an operator need not wait a minute to hear of it. */
   get refusal(): string | undefined {
     if (this.#failedAfter !== this.#covered.manifest || this.look().behindSeconds <= REFUSED_SECONDS_MAX)
       return undefined;
-    return `changes wait for a checkpoint, and this agent's last attempt has failed with ${this.#failure}: its log has the reason`;
+    return `the last checkpoint failed: ${this.#failure}`;
   }
 
   onDrilled(proof: Proof): void {
@@ -151,6 +153,22 @@ export class CheckpointStatus {
     if (this.#covered.manifest !== manifest || digest === this.#store.digest()) return;
     this.#covered = { manifest, digest, changedAtMs: takenAtMs };
   }
+}
+
+/**
+ * The error without the object's name, which differs at each attempt, so that all agents report one cause in the same words. A store's URL
+ * never has a credential, but a server's reply may repeat the signed request.
+ */
+function reasonOf(error: unknown): string {
+  const { message, details } = asAppError(error);
+  const [line = ""] = message.split("\n");
+  const general =
+    typeof details["object"] === "string" ? line.replace(/^cannot (\w+) \S+ in /, "cannot $1 an object in ") : line;
+  return general
+    .replace(/\bE[A-Z]+: ([^,]+), \w+ '.*/, "$1")
+    .replaceAll(/(credential|signature|token)(=|:(?! ))[^\s&,)]+/gi, "$1$2…")
+    .replaceAll(/\/\/[^/\s]+@/g, "//")
+    .slice(0, REASON_CHARS_MAX);
 }
 
 /** A checkpoint with a wrong, future date does not count as the newest. */

@@ -195,7 +195,7 @@ export class BorderDriver {
         else
           log.error(
             effect,
-            "too many apps would be withdrawn at once, so the index keeps them. If they are really gone, run `patina apps withdraw`",
+            `too many apps would be withdrawn at once, so the index keeps them. If they are really gone, run \`patina apps withdraw --region ${this.#daemon.store.cluster.name}\``,
           );
         return;
       case "repair":

@@ -45,9 +45,9 @@ export class Detail {
   /** Why the schema lets the region publish no app at all; undefined if it can. */
   get schemaFault(): string | undefined {
     if (this.#store.apps.tables().length === 0)
-      return "this region publishes no apps, because no table of its schema has the comment `-- @app COLUMN`: add it with `patina schema apply`";
+      return `this region publishes no apps, because no table of its schema has the comment \`-- @app COLUMN\`: add it with \`patina schema apply FILE --region ${this.#store.cluster.name}\``;
     if (this.#readView(`SELECT app, class FROM ${this.#source} LIMIT 0`) !== "unreadable") return undefined;
-    return `this region publishes no apps, because the view ${PLACEMENT_VIEW} does not give the columns app and class: correct or remove it with \`patina schema apply\``;
+    return `this region publishes no apps, because the view ${PLACEMENT_VIEW} does not give the columns app and class: correct or remove it with \`patina schema apply FILE --region ${this.#store.cluster.name}\``;
   }
 
   /** Names the tables whose machines have addresses, and which the schema's own view does not read. Undefined without any. */
@@ -57,7 +57,7 @@ export class Detail {
       this.#store.columns(table).some((it) => it.toLowerCase() === addressColumn.toLowerCase());
     const unread = this.#store.apps.machineTables().filter((it) => hasAddress(it) && !this.#definition.reads(it));
     if (unread.length === 0) return undefined;
-    return `apps that have machines only in ${unread.join(", ")} are not published, because the view ${PLACEMENT_VIEW} does not read these tables: extend or remove the view with \`patina schema apply\`, or mark the tables of machines with \`-- @machines\``;
+    return `apps that have machines only in ${unread.join(", ")} are not published, because the view ${PLACEMENT_VIEW} does not read these tables: extend or remove the view with \`patina schema apply FILE --region ${this.#store.cluster.name}\`, or mark the tables of machines with \`-- @machines\``;
   }
 
   get allAppsQuery(): string {

@@ -140,7 +140,7 @@ function assertAsRead(store: Store, { kind, table, id, note, read }: NotedStep, 
   const isLeaving = at.note?.state === "leaving" && at.note.number === note.number;
   if (note.row !== undefined && (isLeaving || appOf(store, table, note.row) === at.app)) return;
   throw new AppError("bad-request", `${id} stays in ${at.region}, since ${note.region} has no row that succeeds it`, {
-    hint: "Use `patina move` of this agent's release.",
+    hint: "Use `patina move MACHINE --to WORKER` of this agent's release.",
   });
 }
 
@@ -165,5 +165,5 @@ function unfinishedText({ store }: Daemon): string | undefined {
     .slice(0, NAMED_MAX)
     .map((move) => `${move.id} ${move.note.state === "here" ? "from" : "to"} ${move.note.region}`);
   const more = open.length > NAMED_MAX ? ` and ${open.length - NAMED_MAX} more` : "";
-  return `machines have not finished their move: ${named.join(", ")}${more}. Run \`patina move\` again for each, or \`patina move --settle\``;
+  return `machines have not finished their move: ${named.join(", ")}${more}. Repeat each move, or finish all of them with \`patina move --settle\``;
 }

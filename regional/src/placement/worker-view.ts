@@ -107,7 +107,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
 function linkFault({ failure }: WorkerSource["link"]): string | undefined {
   return failure === undefined
     ? undefined
-    : `this worker reaches no router, so it lists other regions' machines as last known: ${failure}`;
+    : `this worker cannot reach any router, so it is serving the last known endpoints of other regions: ${failure}`;
 }
 
 /** A worker that hears few of its peers, while a router reaches a current one, says where its callers' traffic goes. */

@@ -41,6 +41,7 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
   const { worker: self } = store.owners.self;
   const startedMs = daemon.now().wallMs;
   const resume = `patina workers resume ${shellWord(self)}`;
+  const region = store.cluster.name;
   const [renamed, abandoned] = [new WithMachines(daemon, vouching), new WithMachines(daemon, vouching)];
   daemon.watchFinding(
     "silent-registrar",
@@ -57,7 +58,7 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
   daemon.watchFinding("removed-worker", () => {
     if (workers.isReplaced) return `${REPLACED}. ${RENAME}`;
     return vouching.orderFor(self) === "removed"
-      ? `this worker was removed, so its machines get no traffic. Stop the host, or take it back: ${resume}`
+      ? `this worker was removed, so its machines get no traffic. Stop the host, or bring it back with \`${resume}\``
       : undefined;
   });
   daemon.watchFinding("renamed-worker", () => {
@@ -66,7 +67,7 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
     const [name] = renamed.among(() => former().filter((worker) => workers.down.has(worker)));
     return name === undefined
       ? undefined
-      : `machines still have this worker's former name, and get no traffic. Register them again, then: patina workers remove ${shellWord(name)}`;
+      : `machines still have this worker's former name, and get no traffic. Register them again, then run \`patina workers remove ${shellWord(name)} --region ${region}\``;
   });
   daemon.watchFinding("abandoned-rows", () => {
     if (!lifeCycle.isInCharge) return undefined;
@@ -79,7 +80,7 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
     const names = abandoned.among(() => [...workers.down.keys()].filter(isGone));
     return names.length === 0
       ? undefined
-      : `workers that are gone still have rows, which get no traffic: ${named(names, ", ")}. Delete them with \`patina workers remove NAME\``;
+      : `workers that are gone still have rows, which get no traffic: ${named(names, ", ")}. Preview their deletion with \`${removalOf(names, region)}\``;
   });
   watchHidden(daemon, workers, vouching, lifeCycle);
   watchUnconfirmed(daemon, vouching);
@@ -87,7 +88,7 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
     const sinceMs = Math.max(startedMs, store.orders.of(self).shutdown?.atMs ?? Infinity);
     return daemon.now().wallMs - sinceMs < SHUTDOWN_MS_MAX
       ? undefined
-      : `this worker drained itself for a shutdown, and still runs without traffic: ${resume}`;
+      : `this worker drained itself for a shutdown, but is still running. End the drain with \`${resume}\``;
   });
   watchDrains(daemon, vouching, lifeCycle);
 }
@@ -107,13 +108,13 @@ export function watchOwnHost(daemon: HostAgent, vouching: Vouching, ownName: Own
     const ids = vouching.formerHosts.waiting(worker).flatMap(({ id, isAutoRemoved }) => (isAutoRemoved ? [] : id));
     return ids.length === 0 || ownName.dispute !== undefined
       ? undefined
-      : `machines of a former host with this worker's name get no traffic: ${named(ids, ", ")}. If they run here, write them again, or run \`patina workers resume ${name} --adopt\`. If not: patina workers remove ${name} --former`;
+      : `machines of a former host with this worker's name get no traffic: ${named(ids, ", ")}. If they run here, write them again, or run \`patina workers resume ${name} --adopt\`. Otherwise, delete them with \`patina workers remove ${name} --former\``;
   });
   daemon.watchFinding("inherited-drain", () => {
     const { drain, [`tenure/${daemon.nodeId}` as const]: tenure } = daemon.store.orders.of(worker);
     const isInherited = drain !== undefined && tenure !== undefined && drain.atMs < tenure.atMs;
     return isInherited && daemon.now().wallMs - tenure.atMs > INHERITED_MS_MAX
-      ? `the name ${name} was drained before this host got it, so its machines get no traffic. To end that: patina workers resume ${name}. To keep it so, drain it again`
+      ? `the name ${name} was drained before this host got it, so its machines get no traffic. End the drain with \`patina workers resume ${name}\`, or drain the worker again to confirm it`
       : undefined;
   });
   daemon.watchFinding(
@@ -140,7 +141,7 @@ function watchHidden(daemon: HostAgent, workers: Workers, vouching: Vouching, li
     const names = lifeCycle.isInCharge ? hidden.among(() => [...workers.down.keys()].filter(isGuessed)) : [];
     return names.length === 0
       ? undefined
-      : `these workers have not answered for a day, and their machines get no traffic: ${named(names, ", ")}. Check their network. If a host is gone: patina workers remove NAME`;
+      : `these workers have not answered for a day, and their machines get no traffic: ${named(names, ", ")}. Check their network. If the hosts are permanently gone, preview their removal with \`${removalOf(names, daemon.store.cluster.name)}\``;
   });
   daemon.onEvent((event) => {
     if (event.kind !== "changed" || !event.rows.some(({ table }) => table === MEMBERS_TABLE_NAME)) return;
@@ -191,7 +192,7 @@ function expiredLeases({ store }: HostAgent, vouching: Vouching): string | undef
   const remedy = store.refusesWrites
     ? "Make sure that your scheduler runs, and that the disk takes writes again"
     : `Start your scheduler. If it is gone for good, delete those rows, and then run: ${release}`;
-  return `${subject} expired, so the machines whose ids begin with ${prefixes} do not pass. ${remedy}`;
+  return `${subject} expired, so the machines whose ids begin with ${prefixes} count as unhealthy. ${remedy}`;
 }
 
 function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | undefined {
@@ -200,8 +201,8 @@ function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | un
   const sources = silent.join(" and ");
   const remedy = store.refusesWrites
     ? "A registrar cannot write its changes until the disk takes writes"
-    : "Start `patina register` and read its log, or delete its rows with `patina register --leave`";
-  return `no registrar vouches for this worker's ${sources} machines, so they do not pass. ${remedy}`;
+    : "Start the registrar on that host, or delete its rows by running `patina register --leave` there";
+  return `no registrar is sending heartbeats for this worker's ${sources} machines, so they count as unhealthy. ${remedy}`;
 }
 
 /** One agent reports each silent cluster: the holder of its lease, or after the lapse the coordinator. All releases in a region must agree on this. */
@@ -217,10 +218,16 @@ function silentClusters({ store }: HostAgent, workers: Workers, lifeCycle: LifeC
   const fates = [true, false].flatMap((isLapsed) => {
     const sources = silent.flatMap((it) => (it.isLapsed === isLapsed ? it.source : []));
     const clusters = sources.map((source) => source.split(":").slice(1).join(" in the namespace "));
-    const fate = isLapsed ? "do not pass" : `stay as last known for up to ${OUTLAST_MINUTES} minutes`;
+    const fate = isLapsed ? "count as unhealthy" : `stay as last known for up to ${OUTLAST_MINUTES} minutes`;
     return clusters.length === 0 ? [] : `the Kubernetes cluster ${named(clusters, ", ")}, so they ${fate}`;
   });
-  return `no registrar vouches for the pods of ${fates.join(", or of ")}. Read its log, or delete its rows with \`patina register --kubernetes NAME [--namespace NAME] --leave\``;
+  const [, cluster = "", namespace] = silent[0]?.source.split(":") ?? [];
+  const leave = `patina register --kubernetes ${cluster}${namespace === undefined ? "" : ` --namespace ${namespace}`} --leave`;
+  return `no registrar is sending heartbeats for the pods of ${fates.join(", or of ")}. Check that the registrar is running and can reach Kubernetes, or delete its rows with \`${leave}\``;
+}
+
+function removalOf(workers: readonly string[], region: string): string {
+  return `patina workers remove ${workers.slice(0, NAMED_MAX).map(shellWord).join(" ")} --region ${region} --dry-run`;
 }
 
 export function named(names: readonly string[], separator: string, max = NAMED_MAX): string {

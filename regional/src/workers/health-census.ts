@@ -17,6 +17,7 @@ import {
   listMachines,
   NO_MACHINES,
 } from "@patina/endpoints";
+import { shellWord } from "@patina/health";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { everySecondsAlone, inSlices, monotonicMs } from "@patina/system";
 import { watchMachines } from "@patina/telemetry";
@@ -116,9 +117,9 @@ function reportChecks(daemon: Daemon, census: () => Census | undefined): void {
   });
   daemon.watchFinding("failing-apps", () => {
     const apps = census()?.failingApps() ?? [];
-    return apps.length === 0
+    return apps[0] === undefined
       ? undefined
-      : `no machine of these apps passes its checks in this region: ${named(apps, ", ")}. \`patina apps explain APP\` shows why`;
+      : `every machine of these apps is failing its health checks in this region: ${named(apps, ", ")}. See why with \`patina apps explain ${shellWord(apps[0])}\``;
   });
 }
 

@@ -1,6 +1,7 @@
 /** Gives this agent its worker's name in the region's records, and keeps it from acting for that name while an older host has it. */
 import { AppError, hlcToMs, type RowWrite, type Write, witnessedMsOf } from "@patina/base";
 import { holderAt, HOST_STATES, withTakeover } from "@patina/endpoints";
+import { shellWord } from "@patina/health";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { Workers } from "../machines/workers.js";
 import { writeRows } from "./write-rows.js";
@@ -63,7 +64,7 @@ export class OwnName {
     const taken = `the worker's name ${this.#worker} belongs to an older host, node ${elder}, so this agent takes no writes`;
     if (this.runningNamesakes.includes(elder)) return new AppError("not-owner", taken, { hint: RENAME });
     return new AppError("not-ready", taken, {
-      hint: "That host's agent may only be restarting. Wait a minute, or if it is gone, run `patina workers remove NAME --former`.",
+      hint: `That host's agent may only be restarting. Wait a minute, or if it is gone, run \`patina workers remove ${shellWord(this.#worker)} --former\`.`,
     });
   }
 

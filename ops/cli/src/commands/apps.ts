@@ -33,7 +33,7 @@ const INSTANCES_SHOWN = 8;
 const COUNTED_WITHIN_MS = 3000;
 
 export function addApps(program: Command): void {
-  const apps = program.command("apps").description("show apps and where they run");
+  const apps = program.command("apps").description("list and resolve apps, and explain why one gets no traffic");
   addAppList(apps);
   withCommon(apps.command("resolve").description("resolve where an app runs").argument("<app>"))
     .option("--near <place>", "sort by distance from a region, or from latitude,longitude")

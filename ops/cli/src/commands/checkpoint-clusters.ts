@@ -26,7 +26,7 @@ export function withClusterOptions(command: Command): Command {
 }
 
 export function clustersOf(fleet: Fleet, { region, global }: ClusterFlags): string[] {
-  if (global === true) return ["global"];
+  if (global === true || region === "global") return ["global"];
   if (region === undefined) return Object.keys(fleet.regions);
   agentsOf(fleet, region);
   return [region];

@@ -1,4 +1,4 @@
-/** `patina checkpoint doctor URL`: tests whether an object store is fit for checkpoints. */
+/** `patina checkpoint doctor [URL]`: tests whether an object store is fit for checkpoints. */
 import type { Command } from "commander";
 import {
   examineStore,
@@ -9,18 +9,43 @@ import {
   type Probe,
 } from "@patina/checkpoint";
 import { newDbId, systemNow } from "@patina/system";
-import { EXIT } from "@patina/base";
+import { AppError, EXIT } from "@patina/base";
+import { GLOBAL_CLUSTER } from "@patina/operator";
+import { namedStore } from "@patina/recovery";
 import { pc } from "../colours.js";
-import { type OutputFormat, print, renderTable } from "../output.js";
-import { outputOption } from "./output-option.js";
+import { note, type OutputFormat, print, renderTable } from "../output.js";
+import { type ClusterFlags, clustersOf } from "./checkpoint-clusters.js";
+import { fleetToRead, withCommon } from "./options.js";
 
 export function addCheckpointDoctor(checkpoint: Command): void {
-  checkpoint
-    .command("doctor")
+  withCommon(checkpoint.command("doctor"))
     .description("test whether an object store can hold checkpoints")
-    .argument("<url>", "s3://bucket/prefix?… or file:///directory")
-    .addOption(outputOption())
-    .action(examine);
+    .argument("[url]", "s3://bucket/prefix?… or file:///directory (default: the fleet's store)")
+    .option("--region <region>", "test the store of this region")
+    .option("--global", "test the store of the global tier")
+    .action(async (url: string | undefined, flags: ClusterFlags) => examine(await storeToTest(url, flags), flags));
+}
+
+async function storeToTest(given: string | undefined, flags: ClusterFlags): Promise<string> {
+  const isOfCluster = flags.region !== undefined || flags.global === true;
+  if (given !== undefined && !isOfCluster) return given;
+  if (given !== undefined)
+    throw new AppError("bad-request", "a URL cannot be combined with --region or --global", {
+      hint: "Name either the store or the cluster.",
+    });
+  const fleet = await fleetToRead(flags);
+  const clusters = [...clustersOf(fleet, flags), ...(isOfCluster ? [] : [GLOBAL_CLUSTER])];
+  const [url, ...others] = new Set(clusters.flatMap((cluster) => namedStore(fleet, cluster) ?? []));
+  if (url === undefined)
+    throw new AppError("bad-request", `no checkpoint store is known for ${clusters.join(", ")}`, {
+      hint: "Add the store's URL to the command.",
+    });
+  if (others.length > 0)
+    throw new AppError("bad-request", `the fleet uses several stores: ${[url, ...others].join(", ")}`, {
+      hint: "Select one with its URL, --region or --global.",
+    });
+  note(`Testing ${url} from this host, with your credentials. An agent's access may differ.`);
+  return url;
 }
 
 async function examine(url: string, { output }: { output: OutputFormat }): Promise<void> {

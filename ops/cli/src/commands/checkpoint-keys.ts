@@ -124,7 +124,7 @@ async function toRotate(url: string | undefined, options: RotateFlags): Promise<
 
 function noKeyFile(): AppError {
   return new AppError("bad-request", "--key-file is missing, and no fleet's directory has a key", {
-    hint: "Name the store's key file, or the directory with --fleet. `patina fleet move-store` gives a plain store's fleet a key.",
+    hint: "Name the store's key file, or the directory with --fleet. `patina fleet move-store URL` gives a plain store's fleet a key.",
   });
 }
 

@@ -11,13 +11,15 @@ export function withHostFiles(command: Command): Command {
 }
 
 export function withSsh(command: Command): Command {
-  return command.option("--ssh", "run `patina join` on each host over SSH, instead of writing its host file").addOption(
-    new Option("--ssh-user <name>", "like --ssh, but log in as this user and use sudo (default: root)")
-      .argParser(userName)
-      .implies({
-        ssh: true,
-      }),
-  );
+  return command
+    .option("--ssh", "run `patina join FILE` on each host over SSH, instead of writing its host file")
+    .addOption(
+      new Option("--ssh-user <name>", "like --ssh, but log in as this user and use sudo (default: root)")
+        .argParser(userName)
+        .implies({
+          ssh: true,
+        }),
+    );
 }
 
 function userName(text: string): string {

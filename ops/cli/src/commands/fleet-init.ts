@@ -125,7 +125,7 @@ function noteOtherStore(former: string | undefined, next: string | undefined): v
   note(
     isSameStore(former, next)
       ? "This is the same store with other parameters. Nothing has to be moved."
-      : `Only the directory has changed: nothing was copied from ${former}. To move a running fleet, name that store again, and run \`patina fleet move-store\`.`,
+      : `Only the directory has changed: nothing was copied from ${former}. To move a running fleet, name that store again, and run \`patina fleet move-store URL\`.`,
   );
 }
 

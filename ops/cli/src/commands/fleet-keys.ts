@@ -59,7 +59,7 @@ async function rotate(
   const behind = force === true ? [] : await machinesBehind(fleet, cluster, round);
   if (behind.length > 0) {
     throw new AppError("not-ready", `the next round would cut off these hosts:\n  ${behind.join("\n  ")}`, {
-      hint: "Run `patina join` there with the last files, which `patina fleet renew` writes again, and wait ten seconds. Enrolled hosts fetch them from a signer, in a small region within a minute.",
+      hint: "Run `patina join FILE` there with the last files, which `patina fleet renew` writes again, and wait ten seconds. Enrolled hosts fetch them from a signer, in a small region within a minute.",
     });
   }
   const step = `${ROUNDS.indexOf(round) + 1} of ${ROUNDS.length}`;

@@ -18,6 +18,6 @@ export async function announceJoinToken(dir: FleetDir, token: string, signers: r
       signers.map(async (api) => new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.recordJoinToken, { body })),
     );
   } catch {
-    note("No signer has recorded it, so `patina token list` and the warnings have it only from its first use on.");
+    note("No signer has recorded it, so it appears in token lists and expiry warnings only after its first use.");
   }
 }

@@ -134,7 +134,8 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
     return;
   }
   const wanted = words ?? wordsOfFleet;
-  if (wanted !== undefined) note(`There is no systemd here, so run this yourself: patina register ${wanted.join(" ")}`);
+  if (wanted !== undefined)
+    note(`There is no systemd here, so run this yourself: ${["patina register", ...wanted].join(" ")}`);
   if (isAgentRunning(resolve(data, cluster, "node"))) {
     note(
       isNew
@@ -177,7 +178,7 @@ async function installByToken(urls: readonly string[], flags: JoinFlags): Promis
   const wrong = urls.find((url) => !url.startsWith("https://") || !URL.canParse(url));
   if (wrong !== undefined) {
     throw new AppError("bad-request", `${wrong} is no https:// URL`, {
-      hint: "Name a signer as `patina fleet token` does, such as https://signer-1.internal:8080.",
+      hint: "Use a URL that `patina fleet token` printed, such as https://signer-1.internal:8080.",
     });
   }
   const { etc, data, name, address, wait: waitMs } = flags;
@@ -211,7 +212,7 @@ function bytesOf(file: string): Uint8Array {
   try {
     return existsSync(file) ? readFileSync(file) : new Uint8Array();
   } catch (cause) {
-    const hint = "Run `patina join` as root.";
+    const hint = "Run this command as root.";
     throw new AppError("config-invalid", `cannot read ${file}: ${messageOf(cause)}`, { cause, hint });
   }
 }

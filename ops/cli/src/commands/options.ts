@@ -46,7 +46,9 @@ async function operatorsFleet(
   const found = (await namedFleet(options)) ?? (await fleetOfDirectory(options));
   // Some commands would only print an empty table, and others work on the store while all routers are lost.
   if (found?.global.length === 0 && (options.global === true || options.region === GLOBAL_CLUSTER))
-    note("--global refers to the routers, and none is known. `patina fleet add --global` adds one.");
+    note(
+      "--global refers to the routers, and none is known. `patina fleet add NAME --address HOST --global` adds one.",
+    );
   return found;
 }
 

@@ -21,7 +21,7 @@ import { addRegionSplit } from "./region-split.js";
 import { inRegion, withRegion } from "./region-option.js";
 import { addRegionAdd } from "./region-plan.js";
 import { addRegionUndo } from "./region-undo.js";
-import { intentOf, planText, restoredText, rollbackPlanText, rolledBackText } from "./restore-text.js";
+import { dryRunText, intentOf, restoredText, rolledBackText } from "./restore-text.js";
 
 interface Flags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly store?: string;
@@ -44,7 +44,9 @@ const WHICH = "a checkpoint id, a time (all that was checkpointed until then), o
 const REGIONS = "regions";
 
 export function addRegion(program: Command): void {
-  const region = program.command("region").description("add, drain, restore, roll back, split or retire a region");
+  const region = program
+    .command("region")
+    .description("undo a bad write; add, drain, restore, roll back, split or retire a region");
   addRegionAdd(region);
   addRegionDrain(region);
   restoring(withRegion(region.command("restore"), { orGlobal: true }))
@@ -98,9 +100,7 @@ async function restore(cluster: string, options: RestoreFlags): Promise<void> {
     restoreCluster({ ...common, from, source, mode, reason: "restore" }),
   );
   print(output, { ...result, moves }, () =>
-    dryRun === true
-      ? planText(result, source !== undefined)
-      : restoredText(result, took) + (moves ? movesText(moves) : ""),
+    dryRun === true ? dryRunText(result, mode) : restoredText(result, took) + (moves ? movesText(moves) : ""),
   );
   if (dryRun !== true && !result.started)
     note(
@@ -156,7 +156,7 @@ async function run(
     asked: { action, by: callerName(fleet, cluster, process.env), user: userAtHost(), reason },
     confirm: async (plan) => {
       progress.end();
-      if (!isConfirmed) await planned(options, intentOf(plan, fleet));
+      if (!isConfirmed) await planned(options, intentOf(plan, fleet, "source" in options));
       onInterrupt(`${cluster} stays as it is.`);
     },
     onStage: (stage, generation) => onInterrupt(interruptedText(cluster, stage, generation)),
@@ -167,7 +167,7 @@ async function run(
       note(pc.dim(message));
     },
   }).finally(() => progress.end());
-  if (dryRun === true) await planned(options, intentOf(result, fleet));
+  if (dryRun === true) await planned(options, intentOf(result, fleet, "source" in options));
   if (result.routersBehind.length > 0) {
     note(
       `These routers have not followed yet: ${result.routersBehind.join(", ")}. \`patina verify --all\` shows what they lack.`,
@@ -195,6 +195,6 @@ function interruptedText(cluster: string, stage: "opening" | "open", generation:
 /** In the JSON of a rollback, `rows` are those that change. */
 function printRolledBack({ output, dryRun }: Flags, { result, took, moves }: Ran): void {
   print(output, { ...result, rows: result.changed, moves }, () =>
-    dryRun === true ? rollbackPlanText(result) : rolledBackText(result, took) + (moves ? movesText(moves) : ""),
+    dryRun === true ? dryRunText(result, "rollback") : rolledBackText(result, took) + (moves ? movesText(moves) : ""),
   );
 }

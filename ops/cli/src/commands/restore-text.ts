@@ -1,4 +1,5 @@
 /** The plan and the result of a restore or a rollback, for people. */
+import { clusterFlag } from "@patina/health";
 import { agentsOfCluster, entranceOf, type Fleet } from "@patina/operator";
 import type { RestoredCluster, RestorePlan } from "@patina/recovery";
 import { counted, renderTable } from "../output.js";
@@ -6,13 +7,13 @@ import { counted, renderTable } from "../output.js";
 const NO_ROWS = "none";
 
 /** What an operator has to know before the restore begins. From outside the fleet's network, a silent agent may well run. */
-export function intentOf(plan: RestorePlan, fleet: Fleet): string[] {
+export function intentOf(plan: RestorePlan, fleet: Fleet, isCopy: boolean): string[] {
   const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
   const restart = running.length === 0 ? [] : [`restart its ${counted(running.length, "running agent")}`];
   const silent = agentsOfCluster(fleet, cluster).filter(({ api }) => !running.includes(api));
   if (silent.length > 0 && entranceOf(fleet) !== undefined)
     restart.push(
-      `restart ${counted(silent.length, "agent")} that this host cannot reach and that may RUN, and take back later writes there`,
+      `restart ${counted(silent.length, "agent")} that this host cannot reach and that may RUN, and revert later writes there`,
     );
   const schemas = (plan.schemaFiles ?? []).map(({ severity, agents, text }) => `${severity} for ${agents}: ${text}`);
   if (checkpoint === null)
@@ -20,8 +21,8 @@ export function intentOf(plan: RestorePlan, fleet: Fleet): string[] {
   return [
     `reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`,
     ...restart,
-    ...(running.length === 0 ? [] : [takenBackText(countsText(changed))]),
-    `leave these rows: ${countsText(rows)}`,
+    ...(running.length === 0 ? [] : [revertedText(changed, isCopy)]),
+    `restore ${rowsText(rows)}`,
     ...(damaged.length === 0 ? [] : [`give up ${counted(damaged.length, "damaged checkpoint")}`]),
     ...schemas,
   ];
@@ -43,10 +44,17 @@ function ownTablesText({ ownTables }: RestorePlan): string[] {
   ];
 }
 
-function takenBackText(rows: string): string {
-  return rows === NO_ROWS
-    ? "take back any writes since; no changed row was found"
-    : `take back at least these rows: ${rows}`;
+function revertedText(changed: RestorePlan["changed"], isCopy: boolean): string {
+  if (isCopy) return "replace all rows that the region has now";
+  return countsText(changed) === NO_ROWS
+    ? "revert any later writes (no changed row was found)"
+    : `revert at least ${rowsText(changed)}`;
+}
+
+/** `900 rows in machines, 1 row in notes`. */
+function rowsText(counts: Readonly<Record<string, number>>): string {
+  const own = Object.entries(counts).filter(([table]) => !table.startsWith("_patina_"));
+  return own.map(([table, rows]) => `${counted(rows, "row")} in ${table}`).join(", ") || "no rows";
 }
 
 /** For a run that found the agents in the generation of an earlier, interrupted run. */
@@ -55,27 +63,19 @@ function followedText({ cluster, generation }: RestoredCluster): string {
 Writes since then stay. To take those back too, run the command once more.\n`;
 }
 
-export function planText(plan: RestoredCluster, isCopy: boolean): string {
-  const { checkpoint, takenAt, lostSeconds, checkpoints, bytes, storedBytes, rows, changed, running, generation } =
-    plan;
-  const whileRunning = [
-    ["running agents", `${running.length}, which restart: this needs --replace`],
-    ["rows taken back", isCopy ? "all that the region has now" : countsText(changed)],
-  ];
-  const table = renderTable(
-    ["", ""],
-    [
-      ["checkpoint", checkpoint],
-      ["taken at", `${takenAt ?? ""}, ${lostSeconds} s ago: later writes, if there were any, are not in it`],
-      ["bases and deltas", checkpoints],
-      ["bytes", `${bytes}, of which each agent fetches ${storedBytes}`],
-      ["restored rows", countsText(rows)],
-      ["tokens", plan.tokens ?? rows["_patina_tokens"] ?? 0],
-      ...(running.length === 0 ? [] : whileRunning),
-      ["generation", generation],
-    ],
-  );
-  return table + remarks(plan);
+/** Follows the plan, and adds only what the plan does not say. */
+export function dryRunText(plan: RestoredCluster, mode: "restore" | "replace" | "rollback"): string {
+  if (plan.resumed === "followed") return followedText(plan);
+  const { cluster, checkpoint, checkpoints, storedBytes, rows, running, generation } = plan;
+  const tokens =
+    mode === "rollback" ? "its current tokens" : counted(plan.tokens ?? rows["_patina_tokens"] ?? 0, "token");
+  const download =
+    checkpoint === null
+      ? ""
+      : ` Each agent would download ${counted(storedBytes, "byte")} (${counted(checkpoints, "checkpoint")}).`;
+  const flag = mode === "restore" && running.length > 0 ? "with --replace instead of --dry-run" : "without --dry-run";
+  return `${remarks(plan)}${cluster} would start generation ${generation} with ${tokens}.${download}
+Nothing was changed. To carry out the plan, run the command again ${flag}.\n`;
 }
 
 export function restoredText(result: RestoredCluster, took: string): string {
@@ -88,13 +88,12 @@ export function restoredText(result: RestoredCluster, took: string): string {
   return `${cluster} is restored from ${checkpoint ?? ""} as generation ${generation} in ${took}: ${countsText(rows)}\n${remarks(result)}${table}`;
 }
 
-export function rollbackPlanText(plan: RestoredCluster, verb: "will be" | "was" = "will be"): string {
-  if (plan.resumed === "followed") return followedText(plan);
+function resetText(plan: RestoredCluster): string {
   const { cluster, checkpoint, takenAt, changed } = plan;
   if (checkpoint === null)
     return `${cluster} begins with the apps that the regions have now, and keeps its tokens${keptText(plan)}\n`;
   const table = renderTable(["table", "rows that change, at least"], Object.entries(changed));
-  return `${cluster} ${verb} reset to ${checkpoint}, taken ${takenAt ?? ""}, and keeps its tokens\n${remarks(plan)}${table}`;
+  return `${cluster} was reset to ${checkpoint}, taken ${takenAt ?? ""}, and keeps its tokens\n${remarks(plan)}${table}`;
 }
 
 function keptText({ ownTables }: RestorePlan): string {
@@ -108,7 +107,7 @@ export function rolledBackText(result: RestoredCluster, took: string): string {
     ["agent", "state"],
     result.agents.map(({ agent, state }) => [agent, state]),
   );
-  return `${rollbackPlanText(result, "was")}${result.cluster} is generation ${result.generation} after ${took}\n${agents}`;
+  return `${resetText(result)}${result.cluster} is generation ${result.generation} after ${took}\n${agents}`;
 }
 
 function countsText(counts: Readonly<Record<string, number>>): string {
@@ -116,12 +115,12 @@ function countsText(counts: Readonly<Record<string, number>>): string {
   return own.map(([table, rows]) => `${table} ${rows}`).join(", ") || NO_ROWS;
 }
 
-function remarks({ merged, damaged, takenAt }: RestoredCluster): string {
+function remarks({ cluster, merged, damaged, takenAt }: RestoredCluster): string {
   const names = damaged.map(({ checkpoint }) => checkpoint).join(", ");
   const missing =
     names === ""
       ? ""
-      : `newer checkpoints are damaged (${names}): all writes since ${takenAt ?? ""} are missing, also revocations: check \`patina token list\`\n`;
+      : `newer checkpoints are damaged (${names}): all writes since ${takenAt ?? ""} are missing, also revocations: check \`patina token list ${clusterFlag(cluster)}\`\n`;
   return (
     merged
       .map((id) => `merged with ${id}, which has further writes; these are kept, even where counted as changing\n`)

@@ -4,6 +4,7 @@ import { existsSync } from "node:fs";
 import { idInToken } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
+import { clusterFlag, shellWord } from "@patina/health";
 import { agentsOfCluster, certificateFor, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import { replacedSerials, showFile } from "@patina/provisioning";
 import { certificateId, idInJoinToken, readJoinToken, tokenId } from "@patina/security";
@@ -74,7 +75,7 @@ async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<v
   const { tokens, join_tokens: joins = [] } = await client.call(API.listTokens);
   if ([...tokens, ...joins].some((it) => it.id === id || it.issuers?.includes(tokenId(id)) === true)) return;
   throw new AppError("row-absent", `${cluster} has no token ${id.slice(0, 16)}`, {
-    hint: "`patina token list` shows its tokens. For the id of a token for joining, add --join.",
+    hint: `\`patina token list ${clusterFlag(cluster)}\` shows its tokens. For the id of a token for joining, add --join.`,
   });
 }
 
@@ -99,7 +100,9 @@ async function certificate(given: string, options: Flags & KeepFlags): Promise<v
     note("Agents keep no list of certificates, so they cannot check this number: do so yourself.");
   const own = certificateFor(fleet, cluster, process.env);
   if (own !== undefined && certificateId(new X509Certificate(own.certificate).serialNumber) === answer.revoked)
-    note(`This command used that certificate. \`patina tls client\` makes you another for ${cluster}.`);
+    note(
+      `This command used that certificate. \`patina tls client --ca DIR --out DIR --name NAME --right operate\` makes you another for ${cluster}.`,
+    );
 }
 
 async function serialIn(path: string, cluster: string): Promise<string> {
@@ -107,7 +110,7 @@ async function serialIn(path: string, cluster: string): Promise<string> {
   const [first] = "certificates" in shown ? shown.certificates : [];
   if (first?.client !== undefined && first.cluster === cluster) return first.serial;
   throw new AppError("bad-request", `${path} is no certificate of a client of ${cluster}`, {
-    hint: "`patina tls show FILE` describes it. For a member's certificate, use `patina workers remove --revoke`.",
+    hint: `\`patina tls show ${shellWord(path)}\` describes it. For a member's certificate, use \`patina workers remove NAME ${clusterFlag(cluster)} --revoke\`.`,
   });
 }
 

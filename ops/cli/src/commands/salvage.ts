@@ -139,10 +139,12 @@ async function replay(
     for (const file of await originalsOf(fleet, region, finished)) await dismissFile(file);
   } catch (thrown) {
     // The rows are written, which is all that a caller with the right `write` can do.
-    note(`The agents go on reporting these files until \`patina salvage dismiss\`: ${messageOf(thrown)}`);
+    note(
+      `The agents go on reporting these files until \`patina salvage dismiss --region ${region}\`: ${messageOf(thrown)}`,
+    );
   }
   if (finished.length < sources.length)
-    note("Files with rows that were left out are reported until `patina salvage dismiss`.");
+    note(`Files with rows that were left out are reported until \`patina salvage dismiss --region ${region}\`.`);
 }
 
 async function dismiss(flags: RegionFlags): Promise<void> {

@@ -2,6 +2,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
+import { clusterFlag } from "@patina/health";
 import { agentsOf, entranceOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/operator";
 import { readSqlFiles } from "@patina/system";
 import { type Command, Option } from "commander";
@@ -9,7 +10,8 @@ import { pc } from "../colours.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { recorded } from "../operations/operation.js";
 import { note, print, printText, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, fleetToRead, withCommon } from "./options.js";
+import { clusterOf, withCluster } from "./cluster-option.js";
+import { type CommonOptions, fleetOf, fleetToRead } from "./options.js";
 import { addSchemaTypes, printTypes } from "./schema-types.js";
 
 const COMPARED_MAX = 8;
@@ -35,24 +37,24 @@ interface Adoption {
 export function addSchema(program: Command): void {
   const schema = program.command("schema").description("show and change the tables of a cluster");
   addSchemaTypes(schema);
-  withTarget(schema.command("show").description("show the schema, and the version each agent has"))
+  withCluster(schema.command("show").description("show the schema, and the version each agent has"))
     .option("--types", "print a region's tables as a TypeScript type instead")
     .addOption(new Option("--sql", "print only the schema's SQL, as a schema file has it").conflicts("types"))
     .action(show);
-  withTarget(
+  withCluster(
     schema.command("plan", { hidden: true }).description("show what schema files would change").argument("<files...>"),
   )
     .option("--ignore <names>", "tables and table.columns to hide, separated by commas", joined)
     .action(plan);
   recorded(
-    withTarget(schema.command("apply").description("apply schema files to the whole cluster").argument("<files...>")),
+    withCluster(schema.command("apply").description("apply schema files to the whole cluster").argument("<files...>")),
   )
     .option("--dry-run", "show what the files would change, and change nothing")
     .option("--ignore <names>", "hide these tables and table.columns everywhere; their data is kept", joined)
     .option("--wait <seconds>", "how long to wait until all agents have the schema", "30")
     .action(apply);
   destructive(
-    withTarget(
+    withCluster(
       schema.command("drop").description("delete the data of hidden tables and columns").argument("<names...>"),
     ),
   )
@@ -75,7 +77,7 @@ async function drop(names: readonly string[], options: SchemaFlags): Promise<voi
         },
       );
     throw new AppError("not-ready", `some agents of ${name} have not applied the schema that hides it`, {
-      hint: "See `patina schema show`; start the agents that are down, or evict them.",
+      hint: `See \`patina schema show ${clusterFlag(name)}\`; start the agents that are down, or evict them.`,
     });
   }
   const client = await findAgent(agents, name);
@@ -93,14 +95,9 @@ async function drop(names: readonly string[], options: SchemaFlags): Promise<voi
   });
 }
 
-function withTarget(command: Command): Command {
-  return withCommon(command).option("--region <region>", "of this region").option("--global", "of the global tier");
-}
-
-function targetOf(fleet: Fleet, { region, global }: SchemaFlags): { name: string; agents: readonly FleetAgent[] } {
-  if (global === true) return { name: "global", agents: fleet.global };
-  if (region !== undefined) return { name: region, agents: agentsOf(fleet, region) };
-  throw new AppError("bad-request", "the target cluster is missing", { hint: "Add --region REGION or --global." });
+function targetOf(fleet: Fleet, flags: SchemaFlags): { name: string; agents: readonly FleetAgent[] } {
+  const name = clusterOf(flags);
+  return { name, agents: name === "global" ? fleet.global : agentsOf(fleet, name) };
 }
 
 async function show(options: SchemaFlags): Promise<void> {
@@ -176,7 +173,7 @@ async function waitForAll(
       "schema-conflict",
       `another schema was applied as version ${version} at the same time, and replaced this one`,
       {
-        hint: `${other.agent} has it: look with \`patina schema show\`, update the file, and apply it again.`,
+        hint: `${other.agent} has it: look with \`patina schema show --region REGION\`, update the file, and apply it again.`,
       },
     );
   }, timeoutMs);

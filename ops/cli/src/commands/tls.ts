@@ -74,7 +74,7 @@ export function addTls(program: Command): void {
     .requiredOption("--out <dir>", "the person's directory, for PATINA_IDENTITY; it can have a certificate per cluster")
     .requiredOption("--name <name>", "who will use it, for the log")
     .addOption(new Option("--right <right>", "what it allows").choices(LEVELS).makeOptionMandatory())
-    .option("--days <days>", "how long it is valid, unless `patina revoke certificate` ends it", String(CLIENT_DAYS))
+    .option("--days <days>", "how long it is valid, unless it is revoked", String(CLIENT_DAYS))
     .action(client);
   tls
     .command("show")

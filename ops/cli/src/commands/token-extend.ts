@@ -2,6 +2,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
+import { clusterFlag } from "@patina/health";
 import { agentsOfCluster, certificateFor, type Fleet, mapLimited } from "@patina/operator";
 import { extensionOf, signGrant } from "@patina/security";
 import { systemNow } from "@patina/system";
@@ -28,7 +29,7 @@ export async function extendToken(
     const [failure] = answers.filter((it) => "error" in it);
     if (answered.length === 0 && failure !== undefined) throw failure.error;
     throw new AppError("row-absent", `${cluster} has no token ${id.slice(0, 16)}`, {
-      hint: "`patina token list` shows its tokens. A revoked one cannot be extended.",
+      hint: `\`patina token list ${clusterFlag(cluster)}\` shows its tokens. A revoked one cannot be extended.`,
     });
   }
   const pair = certificateFor(fleet, cluster, process.env);

@@ -97,19 +97,41 @@ async function verify(options: VerifyFlags): Promise<void> {
   const moves = options.region === undefined ? await lastingOpenMoves(fleet, options.within * 1000) : undefined;
 
   print(options.output, { clusters, index, moves }, () => {
+    const changing = clusters.filter(isChanging).map(({ cluster }) => cluster);
     const rows = clusters.flatMap(({ cluster, differences, agents }) =>
       agents.map(({ agent, digest, gaps, quarantined }) => {
         const compared = differences === undefined ? pc.green("equal") : pc.red("differs");
         const verdict = digest === undefined ? pc.red("no answer") : compared;
-        return [cluster, agent, verdict, digest?.slice(0, 16), gaps, quarantined];
+        return [
+          cluster,
+          agent,
+          verdict,
+          digest && (changing.includes(cluster) ? "(changing)" : digest.slice(0, 16)),
+          gaps,
+          quarantined,
+        ];
       }),
     );
     const table = renderTable(["cluster", "agent", "state", "digest", "gaps", "quarantined"], rows);
     const found = clusters.flatMap((cluster) => [...differenceTexts(cluster), ...scrubTexts(cluster)]).join("");
-    const parts = [table, found, index && indexText(index), moves && movesText(moves)];
+    const parts = [
+      table,
+      changing.map(changingText).join("") + found,
+      index && indexText(index),
+      moves && movesText(moves),
+    ];
     return parts.filter((part) => part !== undefined && part !== "").join("\n");
   });
   process.exitCode = exitStatusOf(clusters, index, moves);
+}
+
+/** The first digests differed only because writes were being replicated, so they would contradict the verdict. */
+function isChanging({ agents, differences }: ClusterCheck): boolean {
+  return differences === undefined && new Set(agents.flatMap(({ digest }) => digest ?? [])).size > 1;
+}
+
+function changingText(cluster: string): string {
+  return `${cluster}: writes arrived during the check, so there is no single digest. No difference between the replicas persisted.\n`;
 }
 
 /** Undefined in a standalone fleet, which has no index, and if no router answers, which the line of the global tier reports. */

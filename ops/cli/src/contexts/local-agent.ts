@@ -12,7 +12,7 @@ export function localAgent(): string {
   const api = hasLocalFleet() ? Object.values(readFleet().regions)[0]?.[0]?.api : undefined;
   if (api !== undefined) return api;
   throw new AppError("fleet-unknown", "cannot tell which agent is this worker's", {
-    hint: "Start it with `patina join`, and run this as root. Or name it: --agent URL.",
+    hint: "Start it with `patina join FILE`, and run this as root. Or name it: --agent URL.",
   });
 }
 

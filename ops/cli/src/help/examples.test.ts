@@ -37,5 +37,6 @@ test.each(listedBelow(program).map((command) => [pathOf(command), command] as co
 test("the help lists the commands in groups, and no former spelling", () => {
   const help = helpOf(program);
   expect(help).toMatch(/\nTry Patina:\n {2}tour[^]*\nSee what runs where:\n {2}status[^]*\nGet help:\n/);
+  expect(help).toMatch(/patina apps explain [^]*patina region undo /);
   expect(help).not.toMatch(/\nCommands:|\n {2}(check|explain|history) /);
 });

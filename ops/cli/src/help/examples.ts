@@ -5,8 +5,10 @@ import { listedIn, pathOf } from "./command-tree.js";
 const FIRST_STEPS = `patina dev
 patina status
 patina apps resolve web --near iad
+patina apps explain web
 patina query --region iad "SELECT * FROM machines LIMIT 5"
 patina checkpoint create --region iad
+patina region undo --region iad --to "10 minutes ago" --dry-run
 patina region restore --help`;
 
 const EXAMPLES = `patina tour
@@ -100,6 +102,7 @@ patina checkpoint info
 patina checkpoint info latest --region iad
 patina checkpoint export s3://bucket/patina iad.db --region iad --at latest
 patina checkpoint prune --region iad --yes
+patina checkpoint doctor
 patina checkpoint doctor s3://bucket/patina
 patina checkpoint share file:///mnt/store --group patina-store
 patina checkpoint keygen store.key --encrypt

@@ -8,7 +8,7 @@ async function answerTo(line: string): Promise<string> {
   let said = "";
   const words = line.split(" ");
   const program = await programFor(words[0], (text) => (said += text));
-  await expect(program.parseAsync(words, { from: "user" })).rejects.toThrow("unknown command");
+  await expect(program.parseAsync(words, { from: "user" })).rejects.toThrow(/unknown command|too many arguments/);
   return said;
 }
 
@@ -27,6 +27,9 @@ test.each([
   ["logs", "timeline"],
   ["checkpoints", "checkpoint"],
   ["workers rm iad-2", "workers remove"],
+  ["status blog", "apps explain blog"],
+  ["apps show blog", "apps explain blog"],
+  ["workers status iad-1", "workers list"],
   ["token ls", "token list"],
 ])("%s leads to %s", async (guess, real) => {
   expect(await answerTo(guess)).toContain(`Did you mean:\n  patina ${real}\n`);

@@ -6,8 +6,8 @@ import { listedIn, pathOf } from "./command-tree.js";
 const GUESSES: Readonly<Record<string, string>> = {
   "apps list": "ls list get ps services service catalog",
   "apps resolve APP": "get machines machine instances endpoints pods lookup",
-  "apps explain APP": "describe inspect why",
-  "workers list": "ls list get show nodes node hosts host servers",
+  "apps explain APP": "describe inspect why show status",
+  "workers list": "ls list get show status describe inspect nodes node hosts host servers",
   "workers drain": "cordon maint maintenance",
   "workers resume": "uncordon undrain",
   "workers remove": "rm delete evict leave",
@@ -34,12 +34,21 @@ export function withObviousMeaning(argv: readonly string[]): string[] {
 
 /** Commander compares only spellings, and only among siblings: for `restore` it suggests `revoke`. */
 export function withGuess(command: Command, error: string): string {
-  const [word = ""] = command.args;
+  const [word = "", next] = command.args;
+  if (pathOf(command) === "patina status" && error.startsWith("error: too many arguments"))
+    return `error: status describes the whole fleet, and takes no name\nDid you mean:\n  ${withApp("patina apps explain APP", word)}\n  patina workers list`;
   const unknown = `error: unknown command '${word}'`;
   if (!error.startsWith(unknown)) return error;
-  const meant = meantBy(command, word.toLowerCase()).slice(0, SHOWN_MAX);
+  const meant = meantBy(command, word.toLowerCase())
+    .slice(0, SHOWN_MAX)
+    .map((it) => withApp(it, next));
   const said = meant.length === 0 ? error : `${unknown}\nDid you mean:${meant.map((it) => `\n  ${it}`).join("")}`;
   return `${said}\n\`${pathOf(command)} --help\` lists the commands.`;
+}
+
+/** Fills in the name that the user typed, unless it is a flag or would need quoting. */
+function withApp(guess: string, typed = ""): string {
+  return /^\w[\w.:-]*$/.test(typed) ? guess.replace("APP", typed) : guess;
 }
 
 function meantBy(command: Command, word: string): string[] {

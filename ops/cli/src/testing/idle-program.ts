@@ -8,6 +8,8 @@ export interface Parsed {
   readonly path: string;
   readonly args: readonly unknown[];
   readonly flags: OptionValues;
+  /** Its `--region` has no default, so its action refuses to run without a cluster. */
+  readonly needsCluster: boolean;
 }
 
 /** Loads the commands as `patina` does, by the first word. Throws a usage error. */
@@ -17,7 +19,8 @@ export async function parsed(words: readonly string[]): Promise<Parsed> {
   for (const command of commandsIn(program)) {
     const silent = (): void => undefined;
     command.configureOutput({ writeErr: silent, writeOut: silent, outputError: silent }).action(() => {
-      found = { path: pathOf(command), args: command.processedArgs, flags: command.optsWithGlobals() };
+      const needsCluster = command.options.some(({ description }) => description === "of this region");
+      found = { needsCluster, path: pathOf(command), args: command.processedArgs, flags: command.optsWithGlobals() };
     });
   }
   await program.parseAsync(words, { from: "user" });

@@ -97,7 +97,9 @@ test("any number of failing machines is counted, and an app whose checks all fai
   await fleet.skip({ seconds: 20 });
   await expect.poll(async () => worker.metric("patina_failing_apps"), SOON).toBe(1);
   const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
-  await expect.poll(status, SOON).toContain("no machine of these apps passes its checks in this region: web");
+  await expect
+    .poll(status, SOON)
+    .toContain("every machine of these apps is failing its health checks in this region: web");
   expect(await status()).toContain("1 app is down: web (in iad, health checks are failing)");
   await expect
     .poll(async () => fleet.patina("apps", "resolve", "web"), SOON)

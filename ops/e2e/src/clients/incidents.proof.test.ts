@@ -119,7 +119,7 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
     await outputOf(fleet.patina("workers", "drain", "iad-2"));
     await expectScreen(
       "drain",
-      /1 app is down[^]*vision[^]*shop[^]*iad-2 in iad reports a drain[^]*patina workers resume iad-2/,
+      /1 app is down[^]*vision[^]*shop[^]*iad-2 in iad is drained[^]*patina workers resume iad-2/,
       SHOWN_WITHIN_MS,
     );
     await expectStatus(["down-apps", "degraded-apps", "drained"], "iad-2", 0);
@@ -157,8 +157,10 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
     await page.click("main a >> text=iad-2");
     await expectScreen("worker", /iad-2 in iad does not answer[^]*vision[^]*the worker is silent/);
     await fleet.host("iad-2").start();
-    await expectScreen("worker-up", /iad-2 is up\nIts agent has no warning/);
-    await expect.poll(async () => page.innerText("main"), SOON).toMatch(/For\s+\d+ s[^]*3 of 3[^]*Version\s+\d+\.\d+/);
+    await expectScreen("worker-up", /iad-2 is up\nIts agent reports no issues/);
+    await expect
+      .poll(async () => page.innerText("main"), SOON)
+      .toMatch(/Duration\s+\d+ s[^]*3 of 3[^]*Version\s+\d+\.\d+/);
   });
 
   test("a region is lost", async () => {
@@ -182,17 +184,11 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
         () => fleet.hosts("iad").some((it) => it.log().includes("cannot take a checkpoint")),
         SOON.timeout,
       );
-      await expectScreen(
-        "store",
-        /in iad ha(s|ve) failed to take a checkpoint[^]*patina checkpoint doctor/,
-        SHOWN_WITHIN_MS,
-      );
-      expect(await outputOf(fleet.patina("checkpoint", "info", "--region", "iad"))).toMatch(
-        /iad +changes wait for \d+ s/,
-      );
+      await expectScreen("store", /in iad failed to write a checkpoint[^]*patina checkpoint doctor/, SHOWN_WITHIN_MS);
+      expect(await outputOf(fleet.patina("checkpoint", "info", "--region", "iad"))).toMatch(/iad +\d+ s behind/);
       await expectStatus(["failing-checkpoints"], "iad-1", 7);
       await open("regions/iad/time");
-      await expectScreen("store-time", /cannot take checkpoints. Later changes wait for \d+ s/);
+      await expectScreen("store-time", /cannot write checkpoints. The backup is \d+ s behind/);
     } finally {
       allowWrites(true);
     }

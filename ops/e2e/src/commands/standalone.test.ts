@@ -100,7 +100,7 @@ test("drains keep their guards, and status names the app that a drain has stoppe
 
 test("a command that needs routers says how to add them", SLOW, async () => {
   const { status, stderr } = await fleet.patina("switch", "off", "feature", "dns");
-  expect([status, stderr]).toEqual([4, expect.stringContaining("patina fleet add --global")]);
+  expect([status, stderr]).toEqual([4, expect.stringContaining("patina fleet add NAME --address HOST --global")]);
 });
 
 test("root sees the findings of other hosts through the socket, and cannot change anything", SLOW, async () => {
@@ -126,8 +126,8 @@ test("a worker serves every view of the page", { ...needs("chromium"), ...SLOW }
   const views = {
     "": /1 app is down[^]*none needed[^]*web/,
     "apps/web": /web runs in iad[^]*iad 100 %/,
-    "apps/nosuch": /nosuch runs nowhere/,
-    "regions/iad": /as iad-1 saw them/,
+    "apps/nosuch": /nosuch has no machines[^]*patina apps explain nosuch/,
+    "regions/iad": /reported by iad-1/,
     "regions/iad/workers/iad-3": /blog/,
     "regions/iad/time": /patina region/,
     timeline: /blog/,

@@ -21,7 +21,7 @@ test("members and status show them, evict takes their names, and their machines 
   const { status, stdout } = await fleet.patina("status");
   expect(status).toBe(EXIT.findings);
   for (const { name } of former) {
-    expect(stdout).toContain(`iad waits for ${name}`);
+    expect(stdout).toContain(`iad is waiting for ${name}`);
     await outputOf(fleet.patina("members", "evict", name));
   }
   // The router has counted the region as lost meanwhile, and learns with its next question that it is not.

@@ -177,7 +177,7 @@ test("no pod leaves a list in ten minutes without its API server or its registra
   expect(new Set(lists)).toEqual(new Set(["passing,passing,passing"]));
   await fleet.skip({ seconds: 301 });
   await expect.poll(() => lists.at(-1), SOON).toBe("passing");
-  await expect.poll(fleetStatus, SOON).toContain("cluster long, so they do not pass");
+  await expect.poll(fleetStatus, SOON).toContain("cluster long, so they count as unhealthy");
   over.abort();
   await watching;
   expect((await register("long", "--leave").ended).status).toBe(0);

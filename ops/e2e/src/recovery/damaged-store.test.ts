@@ -56,7 +56,7 @@ async function startAndWait(): Promise<string> {
   const isShown = async (): Promise<boolean> => {
     const ran = await fleet.patina("status");
     expect(ran.status).toBe(EXIT.findings);
-    return (stdout = ran.stdout).includes("that wait");
+    return (stdout = ran.stdout).includes("that are waiting");
   };
   await until("status names the agents that wait", isShown, WITHIN_MS);
   return stdout;

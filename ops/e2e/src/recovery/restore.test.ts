@@ -38,8 +38,12 @@ describe("a restore", { timeout: 120_000 }, () => {
       status: EXIT.conflict,
       stderr: expect.stringContaining("iad is running (iad-1, iad-2)") as string,
     });
-    expect((await fleet.patina(...RESTORE, "--dry-run")).stderr).not.toMatch(/quarantine|publish/);
-    expect(await patina(...RESTORE, "--dry-run")).toMatch(/restored rows .*machines 6[^]*taken back +none/);
+    const { stderr: plan, stdout: rest } = await fleet.patina(...RESTORE, "--dry-run");
+    expect(plan).not.toMatch(/quarantine|publish/);
+    expect(plan).toMatch(/no changed row was found[^]*restore .*6 rows in machines/);
+    expect(rest).toMatch(
+      /^\w+ would start generation 2 .*\nNothing was changed.* with --replace instead of --dry-run.\n$/,
+    );
     const outdated = join(fleet.dir, "outdated.json");
     const regions = { iad: [{ name: "former", api: `https://${fleet.host("iad-1").dns}` }] }; // A worker leaves this port unused.
     writeFileSync(outdated, JSON.stringify({ ...agentsIn(fleet), regions }));
@@ -80,7 +84,7 @@ describe("a restore", { timeout: 120_000 }, () => {
     await checkpointAt("iad-1");
     await fleet.loseDisks("iad");
     await patina("global", "rebuild"); // The lost region has to stay known.
-    expect((await fleet.patina("status")).stdout).toContain("iad does not answer: all 2 agents are silent");
+    expect((await fleet.patina("status")).stdout).toContain("iad does not answer: all 2 agents are unreachable");
     await patina("region", "restore", "iad", "--from", id);
     await fleet.startAgents("iad");
     expect(await Promise.all([revoked, late, newer].map(async (it) => accepts(second, it)))).toEqual([

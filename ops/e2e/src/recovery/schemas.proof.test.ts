@@ -149,7 +149,7 @@ test("a table that files have added since the last base is part of the restored 
   await restartWith("INTEGER");
   const { stderr } = await fleet.patina("region", "rollback", "--region", "iad", "--to", delta, "--dry-run");
   expect(stderr).toContain("problem for iad-1: the schema files define notes.body differently");
-  expect(stderr).toContain("leave these rows: machines 0, notes 1");
+  expect(stderr).toContain("restore 0 rows in machines, 1 row in notes");
   await host.loseDisk();
   await host.start();
   expect((await host.client.query("SELECT * FROM notes")).rows).toEqual([["a", "007"]]);

@@ -90,7 +90,7 @@ test("certificates last through 400 days without an operator, and through a week
   await host.client.transact(["INSERT INTO machines (id, app, state) VALUES ('m-1', 'web', 'started')"]);
   await until(
     "the host warns",
-    async () => /no signer renews/.test(String((await host.readiness()).warnings)),
+    async () => /no signer has renewed/.test(String((await host.readiness()).warnings)),
     WITHIN_MS,
   );
   expect(await host.readiness()).toMatchObject({ ready: true });

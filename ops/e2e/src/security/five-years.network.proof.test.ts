@@ -38,7 +38,7 @@ async function followWarnings(expected: number): Promise<string[]> {
       if (!followed.has(command)) await site.patina(...command.split(" "), "--expires", "365d");
       followed.set(command, kind);
     }
-    if (said.includes("`patina tls client` makes another") && !followed.has("person")) {
+    if (said.includes("`patina tls client --help`") && !followed.has("person")) {
       await site.patina(...PERSON, "--days", "365");
       await askAsPerson();
       followed.set("person", "certificate");
@@ -124,8 +124,18 @@ test("five years pass without a login and without a failed request", OPTIONS, as
   await site.startAgent(latecomer, bootLine(latecomer, joinToken));
   await site.eventually(["status"], /iad +7 of 7/);
   await site.patina("checkpoint", "create", "--region", "fra");
-  const restored = await site.patina("region", "restore", "--region", "fra", "--from", "latest", "--dry-run");
-  expect(restored).toMatch(/machines 1\b/);
+  const restored = await site.patina(
+    "region",
+    "restore",
+    "--region",
+    "fra",
+    "--from",
+    "latest",
+    "--dry-run",
+    "-o",
+    "json",
+  );
+  expect(restored).toMatch(/"rows": *\{[^}]*"machines": *1\b/);
   await askAsProgram(token);
   await requests.stop();
   expect([requests.failures, requests.answered > 0]).toEqual([[], true]);

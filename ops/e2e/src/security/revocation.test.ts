@@ -172,7 +172,7 @@ test("a worker cannot make itself an operator, and a revoked one is shut out wit
     (await first.members()).some((it) => it.nodeId === node && it.state === "dead"),
   );
   const { stdout: told } = await fleet.patina("status");
-  expect(told).toContain("was revoked, and still runs");
+  expect(told).toContain("was revoked, but is still running");
   expect(told).not.toContain("is divided");
   await put(first, "later");
   await until("routers follow the region", async () => (await idsAt(router, "later"))?.length === 1, 60_000);

@@ -45,7 +45,7 @@ test(
     third.configure({ "gossip.seeds": [first.gossip, second.gossip, nobody] });
     for (const host of fleet.hosts())
       await host.restart({ "checkpoint.store": pathToFileURL(join(host.disk, "store")).href });
-    await reported(third, `no answer from these seeds since the start: ${nobody}.`);
+    await reported(third, `no answer from these seeds since this agent started: ${nobody}.`);
     await reported(third, "all agents of a cluster need the same checkpoint.store");
     await second.stop();
     second.configure({ "gossip.advertise": first.gossip, "gossip.seeds": [third.gossip] });

@@ -170,7 +170,9 @@ describe("under systemd", needsSystemdHosts(), () => {
     await second.run(check);
     await site.writeAndCheckpoint("third");
     await site.untilSucceeds("status");
-    expect(await site.operate("region restore --region iad --from latest --dry-run")).toMatch(/machines 3\b/);
+    expect(await site.operate("region restore --region iad --from latest --dry-run -o json")).toMatch(
+      /"rows": *\{[^}]*"machines": *3\b/,
+    );
   });
 
   test("the hints of join and of a waiting agent repair the store as printed", LONG, async () => {

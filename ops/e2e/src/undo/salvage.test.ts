@@ -81,8 +81,8 @@ describe("salvaged rows", { timeout: 120_000 }, () => {
     write(nodeDir, "state.abandoned-3.ndjson", line("c9", 1));
     const discarded = await checkpointOf(fleet);
     await outputOf(fleet.patina("region", "rollback", "iad", "--to", id));
-    expect(await outputOf(fleet.patina("region", "rollback", "iad", "--to", discarded, "--dry-run"))).toMatch(
-      /machines +3/,
+    expect((await fleet.patina("region", "rollback", "iad", "--to", discarded, "--dry-run")).stderr).toMatch(
+      /revert at least .*3 rows in machines/,
     );
     await Promise.all([put(2, "c5", 7), put(2, "c6", 7)]);
     await drop(2, "c6");

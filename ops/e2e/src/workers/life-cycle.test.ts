@@ -139,7 +139,7 @@ describe("a worker", { timeout: 150_000 }, () => {
 
     await first.stop();
     fleet.machines.die([machine]);
-    await expectProblem(host, "silent-registrar", "no registrar vouches");
+    await expectProblem(host, "silent-registrar", "no registrar is sending heartbeats");
     await staysRight([]);
     const second = register();
     fleet.machines.revive([machine]);

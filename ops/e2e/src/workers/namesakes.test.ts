@@ -51,7 +51,7 @@ async function expectProblem(host: Host, text: string): Promise<void> {
 /** While the elder is dead, and the newcomer runs. */
 async function expectToldApart(): Promise<void> {
   const placeOf = ({ api }: Host): string => `node \\w{8} at ${new URL(api).host}`;
-  const advice = `${placeOf(newcomer)}, which runs.*workers remove ${NAME} --former --region iad`;
+  const advice = `${placeOf(newcomer)}, which is running.*workers remove ${NAME} --former --region iad`;
   expect((await fleet.patina("status")).stdout).toMatch(
     new RegExp(`${NAME} \\(${placeOf(elder)}\\) does not answer.*${advice}`),
   );

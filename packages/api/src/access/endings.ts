@@ -45,7 +45,8 @@ export function endingsText(endings: readonly Ending[], cluster: string, nowMs: 
 
 export function endingText({ kind, id, name = "", endMs }: Ending, cluster: string, nowMs: number): string {
   const ends = `${endMs <= nowMs ? "expired" : "expires"} at ${new Date(endMs).toISOString()}`;
-  if (kind === "certificate") return `the certificate ${id} ${ends}: \`patina tls client\` makes another`;
+  if (kind === "certificate")
+    return `the certificate ${id} ${ends}: issue a new one, as \`patina tls client --help\` shows`;
   const where = cluster === "global" ? "--global" : `--region ${cluster}`;
   const user = name === "" ? "" : ` of ${JSON.stringify(name)}`;
   return `the ${kind} ${id}${user} ${ends}: run \`patina token extend ${id} ${where}\`, or revoke it`;

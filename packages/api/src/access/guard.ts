@@ -73,9 +73,9 @@ const RESOLVING: Need = { right: "discover" };
 
 const HINTS = {
   "credential-missing":
-    "Send `Authorization: Bearer TOKEN`. `patina token create` makes tokens; the patina command reads PATINA_TOKEN.",
+    "Send `Authorization: Bearer TOKEN`. `patina token create --region REGION --right read` makes tokens; the patina command reads PATINA_TOKEN.",
   "credential-refused":
-    "Make a new token with `patina token create`, or renew the certificate. An agent knows members of another cluster by its ca.crt in borders.authorities or api.authorities.",
+    "Make a new token with `patina token create --region REGION --right read`, or renew the certificate. An agent knows members of another cluster by its ca.crt in borders.authorities or api.authorities.",
   "right-missing": "Use a token or a certificate with this right.",
 } as const;
 

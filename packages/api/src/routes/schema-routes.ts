@@ -15,7 +15,8 @@ export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
     const isApplied = write !== undefined && c.req.query("plan") !== "true";
     if (isApplied) {
       const outcome = await agent.write({ kind: "rows", rows: [write] });
-      if (!outcome.ok) throw outcome.error.code === "version-mismatch" ? overtaken(version) : outcome.error;
+      if (!outcome.ok)
+        throw outcome.error.code === "version-mismatch" ? overtaken(agent.cluster.name, version) : outcome.error;
       await agent.events.done(leaseOf(c), { action: "schema", subject: `version ${version}` }, changesIn(plan));
     }
     return { plan, version, applied: isApplied, ...schemaOf(agent) };
@@ -39,12 +40,12 @@ function schemaOf(agent: AgentPort): { readonly hash: string; readonly node: str
   return { hash: agent.schema().hash, node: agent.nodeId };
 }
 
-function overtaken(version: number): AppError {
+function overtaken(cluster: string, version: number): AppError {
   return new AppError(
     "schema-conflict",
     `another schema was applied as version ${version} while this one was planned`,
     {
-      hint: "Nothing was changed. Look with `patina schema show`, update the file, and apply it again.",
+      hint: `Nothing was changed. Look with \`patina schema show --region ${cluster}\`, update the file, and apply it again.`,
     },
   );
 }

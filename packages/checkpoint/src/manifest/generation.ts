@@ -128,7 +128,7 @@ export function jsonIn(bytes: Uint8Array): unknown {
 function unreadable(finding: Finding): AppError {
   const { code, message, details } = damageError(finding);
   return new AppError(code, message, {
-    hint: "Put the object's earlier version back, or open the next generation: `patina region rollback`, or `restore`, with a checkpoint's id.",
+    hint: "Put the object's earlier version back, or open the next generation: `patina region rollback --region REGION --to CHECKPOINT`, or `restore`, with a checkpoint's id.",
     details,
   });
 }

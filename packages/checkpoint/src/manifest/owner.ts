@@ -126,7 +126,7 @@ export function foreignStore({ url }: Pick<ObjectStore, "url">, cluster: string)
     "store-foreign",
     `the checkpoints of ${cluster} in ${url} belong to another fleet, so this one may only read them`,
     {
-      hint: `If they are this fleet's, and its authority was replaced while no agent ran: patina checkpoint adopt URL --region ${cluster} --ca FILE. Otherwise give this fleet a store of its own; \`patina region restore --source URL\` copies data from another.`,
+      hint: `If they are this fleet's, and its authority was replaced while no agent ran: patina checkpoint adopt '${url}' --region ${cluster} --ca FILE. Otherwise give this fleet a store of its own; \`patina region restore --source URL --region ${cluster} --from latest\` copies data from another.`,
       details: { store: url, cluster },
     },
   );

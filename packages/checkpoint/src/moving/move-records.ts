@@ -48,7 +48,7 @@ export async function markMoved(former: ObjectStore, to: string): Promise<void> 
 export function movedError({ url }: Pick<ObjectStore, "url">, { to }: MoveMarker): AppError {
   const where = to === undefined ? "another store" : printable(to);
   return new AppError("object-store-moved", `${url} is marked as moved to ${where}, so its checkpoints may be old`, {
-    hint: `If you have moved the fleet, use its present directory with --fleet, and run \`patina fleet move-store\` again or join this host with a new file. If not, somebody else has written the mark: delete ${MARKS.join(" and ")}.`,
+    hint: `If you have moved the fleet, use its present directory with --fleet, and run \`patina fleet move-store URL\` again or join this host with a new file. If not, somebody else has written the mark: delete ${MARKS.join(" and ")}.`,
     details: { store: url, ...(to === undefined ? {} : { to }) },
   });
 }
@@ -71,7 +71,7 @@ export async function recordArrival(store: ObjectStore, state: "begun" | "done",
 
 export function unfinishedMove({ url }: Pick<ObjectStore, "url">, { from = "another store" }: Arrival): AppError {
   return new AppError("store-differs", `${url} is an unfinished copy of ${printable(from)}`, {
-    hint: `Finish it with \`patina fleet move-store\`. If that store is lost, delete ${BEGUN} here to use what has arrived.`,
+    hint: `Finish it with \`patina fleet move-store URL\`. If that store is lost, delete ${BEGUN} here to use what has arrived.`,
     details: { store: url },
   });
 }

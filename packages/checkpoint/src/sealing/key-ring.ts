@@ -66,7 +66,7 @@ export function keyFileNameOf({ names }: KeyRing): string {
 
 function refusal(path: string, what: string): AppError {
   return new AppError("config-invalid", `${path} is not a key file for checkpoints: ${what}`, {
-    hint: "Make one with `patina checkpoint keygen`, or restore it from a backup.",
+    hint: "Make one with `patina checkpoint keygen FILE`, or restore it from a backup.",
     details: { file: path },
   });
 }

@@ -169,7 +169,7 @@ export const recoveryRoutes = declare({
         key: z.string().optional().describe("The text of its key file."),
       }),
     ),
-    hint: "Use `patina fleet move-store`.",
+    hint: "Use `patina fleet move-store URL`.",
     answer: named("StoreMoveAnswer", () =>
       z.object({ probe: z.string().optional().describe("The object that `check` has written.") }),
     ),
@@ -199,7 +199,7 @@ export const recoveryRoutes = declare({
     right: "write",
     isRepeatable: true,
     body: rewriteBatch,
-    hint: "Use `patina region undo` or `patina salvage replay`.",
+    hint: "Use `patina region undo --region REGION --to TIME` or `patina salvage replay --region REGION`.",
     answer: named("Rewritten", () => {
       const left = z.object({ row: z.int(), why: z.enum(["newer", "refused"]), detail: z.string().optional() });
       return z.object({

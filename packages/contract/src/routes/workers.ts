@@ -281,7 +281,7 @@ export const workerRoutes = declare({
     right: "write",
     isRepeatable: false,
     body: moveStep,
-    hint: "Use `patina move`.",
+    hint: "Use `patina move MACHINE --to WORKER`.",
     answer: moveState,
   },
 });

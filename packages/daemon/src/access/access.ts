@@ -11,6 +11,7 @@ import {
   useIdentity,
 } from "@patina/api";
 import { AppError, messageOf, type NodeId, type RowWrite } from "@patina/base";
+import { clusterFlag } from "@patina/health";
 import { type Addressee, authoritiesIn, type Credentials, hostId, portOfUrl, sharedNameOf } from "@patina/security";
 import { TOKENS } from "@patina/store";
 import { everySeconds, everySecondsAlone, isLoopback, parseAddress, type Stop, systemNow } from "@patina/system";
@@ -120,7 +121,7 @@ export class Access implements AccessPort {
       return `members of other clusters are refused: ${this.#authorities.fault}`;
     if (access !== "open" || isLoopback(parseAddress(address).host)) return undefined;
     const place = local === undefined ? "" : ` (api.local is separate)`;
-    return `every host that reaches ${address} can change data and settings${place}: set api.access, see ops/guide/operate/security.md`;
+    return `every host that reaches ${address} can change data and settings${place}: set api.access. See ops/guide/operate/security.md#who-may-call-the-api`;
   }
 
   /** Set once this agent has heard that its own host was revoked. */
@@ -145,7 +146,7 @@ export class Access implements AccessPort {
   async learnRevoked(cluster: string, nodes: readonly string[], by: string): Promise<void> {
     if (new Set([...this.revocations.hostsOf(cluster), ...nodes]).size > LEARNED_PER_CLUSTER_MAX) {
       throw new AppError("too-many", `other clusters learn of ${LEARNED_PER_CLUSTER_MAX} revoked hosts of ${cluster}`, {
-        hint: "Run `patina revoke` with an identity of each cluster, or replace the authority: `patina fleet rotate`.",
+        hint: `Run \`patina revoke\` with an identity of each cluster, or replace the authority: \`patina fleet rotate ${clusterFlag(cluster)}\`.`,
       });
     }
     const rows = this.revocations.adding(

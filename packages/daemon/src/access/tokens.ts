@@ -12,6 +12,7 @@ import {
   type TokensPort,
 } from "@patina/api";
 import { AppError, type RowWrite } from "@patina/base";
+import { clusterFlag } from "@patina/health";
 import { grantedBy, tokenId } from "@patina/security";
 import type { SqliteStore } from "@patina/store";
 import { monotonicMs, newBytes } from "@patina/system";
@@ -152,8 +153,7 @@ export class Tokens implements TokensPort {
   #checkSignature(token: StoredToken): void {
     const { cluster, authoritiesOf, needsGrants, isRevoked } = this.#parts.rules;
     const grant = token.origin?.grant;
-    const hint =
-      "Run `patina token create` with an operator's certificate in PATINA_IDENTITY, and without PATINA_TOKEN.";
+    const hint = `Run \`patina token create ${clusterFlag(cluster)} --right operate\` with an operator's certificate in PATINA_IDENTITY, and without PATINA_TOKEN.`;
     if (grant === undefined) {
       if (needsGrants !== true || token.right !== "operate") return;
       const message =

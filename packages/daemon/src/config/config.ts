@@ -159,7 +159,9 @@ export const agentConfigSchema = z.strictObject({
     .min(1)
     .max(255)
     .optional()
-    .describe("The worker that this agent writes for, as owner columns name it. Default: the node's id."),
+    .describe(
+      "The worker that this agent writes for, as owner columns name it. On a router, the name that commands and the page show. Default: the node's id.",
+    ),
   cluster: z
     .strictObject({
       name: z
@@ -176,7 +178,7 @@ export const agentConfigSchema = z.strictObject({
         .array(z.string())
         .min(1)
         .describe(
-          "SQL files, or directories of them. They count until `patina schema apply` gives the cluster a schema.",
+          "SQL files, or directories of them. They count until `patina schema apply FILE --region REGION` gives the cluster a schema.",
         ),
     })
     .optional()

@@ -45,7 +45,7 @@ export class DiskWatch {
     const effect =
       trouble === undefined
         ? "this agent may soon have to refuse writes"
-        : "this agent refuses writes, and answers from rows that grow old";
+        : "this agent refuses writes, and its answers are becoming outdated";
     return `the disk of ${dataDir.path} takes no writes (${reason}), so ${effect}. ${REMEDY}: the agent then recovers by itself`;
   }
 

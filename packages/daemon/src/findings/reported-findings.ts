@@ -104,7 +104,7 @@ export class ReportedFindings {
     const { members, silentSeeds } = this.#options;
     const silent = silentSeeds().filter((seed) => !members().some(({ address }) => address === seed));
     if (silent.length === 0) return undefined;
-    return `no answer from these seeds since the start: ${silent.join(", ")}. Check gossip.seeds, and that their port is open for UDP and TCP`;
+    return `no answer from these seeds since this agent started: ${silent.join(", ")}. Check gossip.seeds, and that their port is open for UDP and TCP`;
   }
 }
 
@@ -165,7 +165,7 @@ function apiFault(advertise: string | undefined): string | undefined {
 
 function overdueFault(overdue: ReturnType<AgentDriver["agent"]["overdue"]>): string | undefined {
   if (overdue === undefined) return undefined;
-  return `other agents have had changes of node ${originNode(overdue.origin)} for ${Math.round(overdue.forMs / 1000)} s that are still missing here, so some rows are outdated: check that node's clock, and this host's network, disk and log`;
+  return `other agents have had changes of node ${originNode(overdue.origin)} for ${Math.round(overdue.forMs / 1000)} s that are still missing here, so some rows are outdated: check that node's clock, and this host's network and disk`;
 }
 
 function quarantineFault(changes: number): string | undefined {

@@ -58,7 +58,7 @@ export class ListenerAuth {
     const { address, token } = this.#access;
     if (token === undefined || token.text !== undefined || isLocal(address) || this.#parts.guard.isEnforced)
       return undefined;
-    return `every host that reaches ${address} is let in: set ${token.key} or api.access, see ops/guide/operate/security.md`;
+    return `every host that reaches ${address} is let in: set ${token.key} or api.access. See ops/guide/operate/security.md#other-listeners`;
   }
 
   /** Like the guard's. False leaves the request to `admit`, as does every request to a listener with a token of its own. */
@@ -80,7 +80,7 @@ export class ListenerAuth {
     const code = name === undefined ? unknown : "right-missing";
     this.#parts.onRefused(code);
     throw new AppError(code, `this needs a token with the right ${right}`, {
-      hint: `Send \`Authorization: Bearer TOKEN\` with ${this.#access.token?.key}, or with a token from \`patina token create\`.`,
+      hint: `Send \`Authorization: Bearer TOKEN\` with ${this.#access.token?.key}, or with a token from \`patina token create --region REGION --right read\`.`,
     });
   }
 

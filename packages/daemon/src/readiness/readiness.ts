@@ -1,7 +1,7 @@
 /** Computes the answer of `/readyz`: whether this agent may be queried, and why not. */
 import type { Readiness } from "@patina/api";
 import type { AppError } from "@patina/base";
-import { adviceOf, severityOf } from "@patina/health";
+import { adviceOf, runbookIn, severityOf } from "@patina/health";
 import type { SqliteStore } from "@patina/store";
 import type { AgentDriver } from "../agent-driver.js";
 import type { ReportedFindings } from "../findings/reported-findings.js";
@@ -38,7 +38,13 @@ export function readinessOf(
   const reasons = [...expired, ...unsynced, ...joining, ...behind, ...otherReasons];
   const isUnconfirmed = driver.agent.isUnconfirmed;
   const findings = [...reported.found].map(([name, text]) => {
-    return { name, severity: severityOf(name), text, ...adviceOf(name, store.cluster.name, store.owners.self.worker) };
+    return {
+      name,
+      severity: severityOf(name),
+      text,
+      ...adviceOf(name, store.cluster.name, store.owners.self.worker),
+      ...runbookIn(text),
+    };
   });
   const warnings = findings.map(({ text }) => text);
   const problems = findings.flatMap(({ severity, text }) => (severity === "problem" ? text : []));

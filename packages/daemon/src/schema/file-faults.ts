@@ -63,9 +63,9 @@ export function fileFaults({ paths, sql, error }: FilesNow, inUse: SchemaInUse):
 function unplacedFault({ cluster, version, unplaced }: SchemaInUse): FileFaults {
   if (version !== undefined || unplaced.length === 0) return {};
   const tables = someOf(unplaced.slice(0, TABLES_NAMED_MAX), unplaced.length);
-  const apply = remedyIn(cluster, "patina schema apply CLUSTER");
+  const apply = remedyIn(cluster, "patina schema apply CLUSTER FILE");
   return {
-    differs: `other agents have written rows or columns of ${tables} that this agent's schema lacks. It keeps them, but cannot show them. Give this host their schema files and restart its agent, or pass those files to \`${apply}\``,
+    differs: `other agents have written rows or columns of ${tables} that this agent's schema lacks. It keeps them, but cannot show them. Give this host their schema files and restart its agent, or apply those files with \`${apply}\``,
   };
 }
 

@@ -5,6 +5,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { AppError, messageOf, type NodeId, type Now } from "@patina/base";
+import { clusterFlag } from "@patina/health";
 import {
   type Credentials,
   newestEpoch,
@@ -88,10 +89,10 @@ export class SecurityWatch {
     const ending = (atMs: number): string =>
       `${atMs < wallMs ? "expired" : "expires"} at ${new Date(atMs).toISOString()}`;
     if (authorityExpiresMs - wallMs < URGENT_MS)
-      return `an authority of this cluster ${ending(authorityExpiresMs)}: replace it with \`patina fleet rotate\``;
+      return `a CA of this cluster ${ending(authorityExpiresMs)}: replace it with \`patina fleet rotate ${clusterFlag(this.#options.cluster)}\``;
     if (expiresMs - wallMs >= Math.min(URGENT_MS, (expiresMs - validFromMs) * URGENT_SHARE)) return undefined;
     const remedy = isEnrolled
-      ? "it renews itself once a signer runs, unless the log has a signer's refusal"
+      ? "it renews itself once a signer is reachable and accepts this host"
       : "renew it with `patina fleet renew`";
     return `this agent's certificate ${ending(expiresMs)}: ${remedy}`;
   }
@@ -101,7 +102,7 @@ export class SecurityWatch {
     const { authorityExpiresMs } = this.#security.credentials;
     const leftMs = authorityExpiresMs - this.#options.now().wallMs;
     if (leftMs < URGENT_MS || leftMs >= WARN_OF_AUTHORITY_MS) return undefined;
-    return `an authority of this cluster expires at ${new Date(authorityExpiresMs).toISOString()}, with all its certificates: replace it with \`patina fleet rotate\``;
+    return `a CA of this cluster expires at ${new Date(authorityExpiresMs).toISOString()}, with all its certificates: replace it with \`patina fleet rotate ${clusterFlag(this.#options.cluster)}\``;
   }
 
   /** When the certificate has expired, in ISO 8601; undefined while it lasts. */

@@ -91,7 +91,7 @@ function agentOf(daemon: Daemon, auth: ListenerAuth, readers: ReaderPool, lag: A
 async function reloadSchema({ config, agent, log }: Daemon): Promise<readonly string[]> {
   if (config.schema === undefined) {
     throw new AppError("config-invalid", "this agent has no schema files", {
-      hint: "Set schema.paths, or use `patina schema apply`.",
+      hint: "Set schema.paths, or use `patina schema apply FILE --region REGION`.",
     });
   }
   const { plan, write, version } = await agent.planSchema(readSchema(config.schema.paths), []);

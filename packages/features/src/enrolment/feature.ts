@@ -17,11 +17,11 @@ const sections = {
       fleet: file.describe("The file with the fleet's hosts and settings, read for each request."),
     })
     .optional()
-    .describe("Lets hosts enrol at this agent. `patina fleet add --signer` writes this section."),
+    .describe("Lets hosts enrol at this agent. This section is written by `patina fleet add --signer`."),
   renewal: z
     .strictObject({ dir: file.describe("The directory in which the agent keeps its certificate and keys up to date.") })
     .optional()
-    .describe("Renews an enrolled host's keys. `patina join` writes this section."),
+    .describe("Renews an enrolled host's keys. This section is written by `patina join`."),
 };
 
 export const enrolment: Feature<AgentContext, typeof sections> = {

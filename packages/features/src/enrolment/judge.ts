@@ -125,7 +125,7 @@ export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
   if ("refused" in owner || member?.role !== "regional") {
     const why = "refused" in owner ? owner.refused : "its certificate is no worker's";
     throw new AppError("credential-refused", `only enrolled hosts of ${region} renew here: ${why}`, {
-      hint: "On an enrolled host, run `patina join` again. Other hosts get their files from `patina fleet renew`.",
+      hint: "On an enrolled host, run `patina join URL` again. Other hosts get their files from `patina fleet renew`.",
     });
   }
   checkNotRevoked(member.node, trust);
@@ -156,10 +156,10 @@ export function checkReturn(
   const expired = "this host's certificate has expired, and";
   if (isRemoved) {
     throw new AppError("credential-refused", `${expired} an operator has removed it`, {
-      hint: "To take it back, run `patina workers resume`, or `patina join` with a valid token.",
+      hint: "To take it back, run `patina workers resume NAME`, or `patina join URL --token TOKEN` with a valid token.",
     });
   }
-  const hint = "Run `patina join` with a valid token.";
+  const hint = "Run `patina join FILE` with a valid token.";
   const isIn = (networks: readonly string[], ip: string): boolean => networks.some((it) => isInNetwork(ip, it));
   if (!ips.includes(from) && !tokenNetworks.some((it) => isIn(it, from) && ips.some((ip) => isIn(it, ip))))
     throw new AppError("address-refused", `${expired} it calls from ${from} instead of ${address}`, { hint });

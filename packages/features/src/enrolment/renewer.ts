@@ -146,6 +146,6 @@ export class Renewer {
   #fault(): string | undefined {
     const { validFromMs, expiresMs } = must(this.#daemon.credentials, "an enrolled host has a certificate");
     if (this.#problem === undefined || !isOverdue(validFromMs, systemNow().wallMs)) return undefined;
-    return `no signer renews this host's certificate, which ends at ${new Date(expiresMs).toISOString()}: ${this.#problem}`;
+    return `no signer has renewed this host's certificate, which expires at ${new Date(expiresMs).toISOString()}: ${this.#problem}`;
   }
 }

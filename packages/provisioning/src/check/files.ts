@@ -107,7 +107,7 @@ export function checkDataDir(path: string, credentials: Credentials | undefined)
     problem(
       "data directory",
       `${path} belongs to node ${node}, and the certificate names node ${named}`,
-      "Issue a certificate for this node: patina tls issue --node-dir, or name another directory.",
+      "Issue a certificate for this node: patina tls issue --ca DIR --out DIR --node-dir DIR, or name another directory.",
     ),
   ];
 }

@@ -73,7 +73,7 @@ async function unusableDns({ cluster, config }: MachineFile, etc: string): Promi
   return problem(
     "addresses",
     `dns.address: cannot listen on ${wanted}: ${failure.message}`,
-    `Choose another address with \`patina fleet init --dns\`, or for this host alone in ${join(etc, `${cluster}.local.toml`)}.`,
+    `Choose another address with \`patina fleet init --dns ADDRESS\`, or for this host alone in ${join(etc, `${cluster}.local.toml`)}.`,
   );
 }
 

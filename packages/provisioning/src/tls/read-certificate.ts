@@ -10,7 +10,7 @@ export function readCertificate(pem: string | Uint8Array, path: string): X509Cer
   } catch (cause) {
     throw new AppError("config-invalid", `${path}: a certificate in it is damaged (${messageOf(cause)})`, {
       cause,
-      hint: "Copy it again from where it was made, or move it away and issue another: patina tls issue",
+      hint: "Copy it again from where it was made, or move it away and issue another: patina tls issue --ca DIR --out DIR",
     });
   }
 }

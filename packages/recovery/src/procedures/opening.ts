@@ -158,7 +158,9 @@ async function tokenWitnesses(
     witnesses.push(...(await withRestoredState(latest, ({ database }) => witnessIn(database))));
   } catch (thrown) {
     if (!isUnreadable(thrown)) throw thrown;
-    say(`the latest checkpoint does not tell its tokens, so check \`patina token list\` afterwards: ${thrown.message}`);
+    say(
+      `the latest checkpoint does not tell its tokens, so check \`patina token list --region ${cluster}\` afterwards: ${thrown.message}`,
+    );
   }
   return witnesses;
 }

@@ -56,7 +56,7 @@ function valuesOf(columns: readonly string[], base64: string): Record<string, Sq
     if (values.length !== columns.length) throw new Error(`${values.length} values for ${columns.length} columns`);
     return Object.fromEntries(columns.map((name, i) => [name, values[i] ?? null]));
   } catch (cause) {
-    const hint = "Use `patina region undo` or `patina salvage replay`.";
+    const hint = "Use `patina region undo --region REGION --to TIME` or `patina salvage replay --region REGION`.";
     throw new AppError("bad-request", `a row cannot be read: ${messageOf(cause)}`, { cause, hint });
   }
 }

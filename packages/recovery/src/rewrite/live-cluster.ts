@@ -33,7 +33,7 @@ export async function openLiveCluster(fleet: Fleet, name: string): Promise<LiveC
   const asked = (await mapLimited(agentsOfCluster(fleet, name), ask)).flat().filter((it) => it.cluster.name === name);
   if (asked.length === 0) {
     throw new AppError("region-unreachable", `no agent of ${name} answers`, {
-      hint: "Start them. If their data is lost, use `patina region restore`.",
+      hint: `Start them. If their data is lost, use \`patina region restore --region ${name} --from latest\`.`,
     });
   }
   const generation = Math.max(...asked.map(({ cluster }) => cluster.generation));

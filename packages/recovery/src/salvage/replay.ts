@@ -83,7 +83,8 @@ async function gather(db: Database, cluster: LiveCluster, { sources, filter, say
     cluster.schema.tables.map((it) => [it.name, { key: it.key, columns: new Set(columnsOf(it)) }]),
   );
   const removed = new Set<string>();
-  const hint = "Nothing was changed. Bring the table back with `patina schema apply`, or name the others with --table.";
+  const hint =
+    "Nothing was changed. Bring the table back with `patina schema apply FILE --region REGION`, or name the others with --table.";
   const whole = await readAll(sources, filter, (row) => {
     const table = tables.get(row.table);
     if (table === undefined) throw new AppError("table-unknown", `${cluster.name} has no table ${row.table}`, { hint });
@@ -106,7 +107,7 @@ async function gather(db: Database, cluster: LiveCluster, { sources, filter, say
     "bad-request",
     `${unknown} is neither a worker of ${cluster.name} nor the writer of a salvaged row`,
     {
-      hint: "Nothing was changed. `patina salvage list` shows the writers.",
+      hint: "Nothing was changed. `patina salvage list --region REGION` shows the writers.",
     },
   );
 }

@@ -46,7 +46,7 @@ export class SalvageFiles implements SalvagePort {
   get reminder(): string | undefined {
     const all = [...new Set(this.#waiting().flatMap(({ rollback }) => rollback ?? []))].sort((a, b) => a - b);
     if (all.length === 0) return undefined;
-    return `rows were taken back when generation ${all.join(" and ")} began: ${this.#remedy(all.map((it) => ` --rollback ${it}`).join(""))}`;
+    return `rows were reverted when generation ${all.join(" and ")} began: ${this.#remedy(all.map((it) => ` --rollback ${it}`).join(""))}`;
   }
 
   async list(): Promise<SalvageFile[]> {

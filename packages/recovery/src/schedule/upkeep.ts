@@ -91,11 +91,11 @@ export class Upkeep {
   get fault(): string | undefined {
     const damage = this.#damage?.reason;
     if (damage !== undefined)
-      return `the newest checkpoint cannot be restored: ${damage}. A member replaces it; if this lasts, run \`patina checkpoint create\` and see ops/runbooks/damaged-checkpoint.md`;
+      return `the newest checkpoint cannot be restored: ${damage}. An agent will replace it. If this persists, run \`patina checkpoint create --region ${this.#options.cluster.name}\`. See ops/runbooks/damaged-checkpoint.md`;
     if (this.#failedCheck !== undefined)
-      return `the check of the backup fails, so a new host may be unable to restore it: ${this.#failedCheck}. \`patina checkpoint doctor\` tests the store`;
+      return `the check of the backup fails, so a new host may be unable to restore it: ${this.#failedCheck}. Test the store with \`patina checkpoint doctor --region ${this.#options.cluster.name}\``;
     if (this.#failedDrill?.verified !== this.#verified) return undefined;
-    return `a test restore has failed, and none has passed since: ${this.#failedDrill.reason}. \`patina checkpoint verify --drill\` repeats it`;
+    return `a test restore has failed, and none has passed since: ${this.#failedDrill.reason}. Repeat it with \`patina checkpoint verify --drill --region ${this.#options.cluster.name}\``;
   }
 
   /** Every test restore of this agent goes through here, also a requested one. */

@@ -160,7 +160,7 @@ function readRequest(store: string, key: string | undefined): KeyRing | undefine
     openObjectStore(store, IMPATIENT);
     return key === undefined ? undefined : parseKeyRing(key, "the request's key");
   } catch (cause) {
-    throw new AppError("bad-request", asAppError(cause).message, { cause, hint: "Use `patina fleet move-store`." });
+    throw new AppError("bad-request", asAppError(cause).message, { cause, hint: "Use `patina fleet move-store URL`." });
   }
 }
 

@@ -57,7 +57,7 @@ export class StoreWatch {
       if (look !== this.#looks) return; // The agent may have switched stores meanwhile.
       const { message, hint = "" } = asAppError(thrown);
       const isFault = isWrongStore(thrown) || isDamage(thrown);
-      if (isFault) this.#fault = `this agent cannot open the checkpoint store anew: ${message}. ${hint}`;
+      if (isFault) this.#fault = `this agent cannot reopen the checkpoint store: ${message}. ${hint}`;
       else this.#log.warn({ err: thrown }, "cannot check or renew the records of the store's key");
       this.#soonMs = isFault ? DOUBT_PAUSE_MS : FAILED_PAUSE_MS;
     }

@@ -23,7 +23,7 @@ export interface Selected {
   readonly notes: readonly string[];
 }
 
-const ADD_AGAIN = "Add it again with `patina schema apply`, and repeat the undo.";
+const ADD_AGAIN = "Add it again with `patina schema apply FILE --region REGION`, and repeat the undo.";
 
 type Schemas = Readonly<Record<"past" | "present", Schema>>;
 
@@ -62,11 +62,17 @@ function incomparable(
   if (past === undefined) {
     return present === undefined
       ? refusal("is not a table of the schema", `The tables are ${known.join(", ")}.`)
-      : refusal("is newer than the checkpoint", "Name a later time, or delete its rows with `patina exec`.");
+      : refusal(
+          "is newer than the checkpoint",
+          "Name a later time, or delete its rows with `patina exec --region REGION SQL`.",
+        );
   }
   return present === undefined
     ? refusal("is no longer in the schema", ADD_AGAIN)
-    : refusal("had another primary key then", "Read its old rows with `patina checkpoint export`.");
+    : refusal(
+        "had another primary key then",
+        "Read its old rows with `patina checkpoint export URL FILE --region REGION`.",
+      );
 }
 
 /** By table, why the condition does not compile. Trying it with and without parentheses shows that it is one whole expression. */

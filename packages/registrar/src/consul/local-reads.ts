@@ -60,7 +60,7 @@ export function addLocalReads(app: Hono, health: Health, self: Self): void {
 /** A caller would act on the wrong services, or ask without a pause, if the parameter were ignored. */
 function refuse({ req }: Context, parameter: string, advice: string): void {
   if (req.queries(parameter)?.some((value) => value !== "") === true)
-    throw new ConsulError(400, `patina register does not take the parameter "${parameter}" at ${req.path}. ${advice}`);
+    throw new ConsulError(400, `the registrar does not take the parameter "${parameter}" at ${req.path}. ${advice}`);
 }
 
 function statusOf({ Type, Status }: ListedCheck): Status {

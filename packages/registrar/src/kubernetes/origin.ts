@@ -45,7 +45,7 @@ export async function refuseForeignRows(
 ): Promise<void> {
   if (!columns.includes("meta"))
     throw new OriginError("schema-invalid", "machines has no column meta, in which a pod's row names its cluster", {
-      hint: "Add `meta TEXT NOT NULL DEFAULT ''` to the table with `patina schema apply`.",
+      hint: "Add `meta TEXT NOT NULL DEFAULT ''` to the table with `patina schema apply FILE --region REGION`.",
     });
   const prefix = rowPrefix(NO_WORKER, sourceOfCluster(cluster) ?? "");
   const sql = `SELECT id, origin FROM (

@@ -104,6 +104,6 @@ function privateKey(pem: string): KeyObject {
 
 function invalid(key: string, why: string): AppError {
   return new AppError("config-invalid", `gossip.tls.${key}: ${why}`, {
-    hint: "`patina tls issue` writes the three files, and `patina tls show FILE` says what is in one.",
+    hint: "`patina tls issue --ca DIR --out DIR` writes the three files, and `patina tls show FILE` says what is in one.",
   });
 }

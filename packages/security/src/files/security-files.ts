@@ -48,7 +48,7 @@ export async function readSecurity(paths: SecurityPaths, cluster: string, role: 
     throw new AppError(
       "config-invalid",
       `gossip.tls.cert: ${paths.cert} is for a ${self.role} member of ${self.cluster}, not a ${role} member of ${cluster}`,
-      { hint: "Issue one with the authority of this cluster: `patina tls issue`." },
+      { hint: "Issue one with the authority of this cluster: `patina tls issue --ca DIR --out DIR`." },
     );
   }
   return { credentials, keyring: parseKeyring(keyring, paths.keyring) };
@@ -83,7 +83,7 @@ async function orThrowInvalid<T>(what: string, reading: Promise<T>): Promise<T> 
   } catch (cause) {
     throw new AppError("config-invalid", `${what}: ${messageOf(cause)}`, {
       cause,
-      hint: "`patina tls issue` writes the files of a member.",
+      hint: "`patina tls issue --ca DIR --out DIR` writes the files of a member.",
     });
   }
 }

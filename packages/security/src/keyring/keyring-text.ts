@@ -44,6 +44,6 @@ export function formatKeyring(ring: Keyring): string {
 
 function invalid(source: string, why: string): AppError {
   return new AppError("config-invalid", `${source} is not a keyring: ${why}`, {
-    hint: "`patina tls ca` makes one, and `patina tls rotate` changes it.",
+    hint: "`patina tls ca DIR --region REGION` makes one, and `patina tls rotate install FILE` adds a key to it.",
   });
 }

@@ -88,7 +88,7 @@ export function scrubImage(imagePath: string): void {
       "store-failed",
       `the database is damaged: rows of ${finding.table} do not add up to its digest`,
       {
-        hint: "Run `patina verify --scrub --repair`, or restore a region of one agent with `patina region restore --from latest --replace`.",
+        hint: "Run `patina verify --scrub --repair`, or restore a region of one agent with `patina region restore --from latest --region REGION --replace`.",
       },
     );
   } finally {

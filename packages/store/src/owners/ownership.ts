@@ -142,7 +142,7 @@ function notOwner({ rows, key }: PendingRow, owner: string, verb: "is" | "would 
   const { name } = rows.table;
   const keyText = key.map((value) => JSON.stringify(valueToJson(value))).join(", ");
   return new AppError("not-owner", `${name} (${keyText}) ${verb} worker ${owner}'s`, {
-    hint: "Write through that worker's agent (`patina exec --worker`), hand the row over there, or claim the row if that worker is gone.",
+    hint: "Write through that worker's agent (`patina exec --worker NAME --region REGION SQL`), hand the row over there, or claim the row if that worker is gone.",
     details: { table: name, key: keyText, owner },
   });
 }

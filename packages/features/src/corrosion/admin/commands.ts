@@ -23,7 +23,10 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
 
 /** What takes the place of the other commands, by their name or their group. */
 const INSTEAD: ReadonlyMap<string, string> = new Map([
-  ["Cluster SetId", "a cluster is known by cluster.name, and `patina region restore` starts a new generation of it"],
+  [
+    "Cluster SetId",
+    "a cluster is known by cluster.name, and `patina region restore --region REGION --from latest` starts a new generation of it",
+  ],
   ["Sync", "agents close gaps on their own, and `patina verify` compares their copies"],
   ["Actor", "GET /v1/digest of Patina's API shows the held versions"],
   ["Log", "set log.level in the configuration"],

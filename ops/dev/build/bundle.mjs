@@ -16,6 +16,8 @@ const ALIAS = { "jsonc-parser": join(root, "node_modules/jsonc-parser/lib/esm/ma
 const ABSENT = ["kerberos"];
 /** Importing one of Patina's modules has no effect, so a command or thread loads only the part of a package that it uses. */
 const TREESHAKE = { moduleSideEffects: [{ test: /\.ts$/, sideEffects: false }] };
+/** The web page includes these. */
+const MANUAL = ["ops/guide", "ops/runbooks"];
 /** Gets the notices and the list of the libraries. */
 const LIBRARIES = join(root, "ops/bundle");
 /** Has the time at which the last complete bundling began. */
@@ -31,6 +33,7 @@ export function isStale() {
     join(root, "package.json"),
     join(root, "node_modules/.package-lock.json"),
     ...sourcePaths(),
+    ...MANUAL.flatMap((dir) => pathsIn(join(root, dir))),
   ];
   return isMissing || !existsSync(LIBRARIES) || inputs.some((path) => changedMs(path) > bundledMs);
 }
@@ -124,9 +127,12 @@ function sourcePaths() {
   const packages = readdirSync(join(root, "packages")).map((name) => `packages/${name}`);
   return [...new Set([...packages, ...Object.keys(ENTRIES)])]
     .map((workspace) => join(root, workspace, "src"))
-    .filter((dir) => existsSync(dir))
-    .flatMap((dir) => [dir, ...readdirSync(dir, { recursive: true }).map((path) => join(dir, path))])
+    .flatMap(pathsIn)
     .filter((path) => !path.endsWith(".test.ts"));
+}
+
+function pathsIn(dir) {
+  return existsSync(dir) ? [dir, ...readdirSync(dir, { recursive: true }).map((path) => join(dir, path))] : [];
 }
 
 /** 0 for a missing file. */

@@ -5,6 +5,7 @@ import { gzipSync } from "node:zlib";
 import { must, Rng } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import type { FleetOverview, RegionOverview, WorkerState } from "@patina/features/page";
+import { KINDS } from "@patina/health";
 import { CHECKOUT, type Fleet, PATINA, startBrowser, startProgram, withoutTls } from "@patina/testkit";
 import axe from "axe-core";
 import type { Browser, Page } from "playwright-core";
@@ -88,9 +89,8 @@ function enlarged(real: FleetOverview): { fleet: FleetOverview; region: RegionOv
 
 test("the page has less than 150 kB, compressed", () => {
   const dir = join(CHECKOUT, "global/bundle/page");
-  expect(readdirSync(dir).reduce((sum, name) => sum + gzipSync(readFileSync(join(dir, name))).length, 0)).toBeLessThan(
-    150_000,
-  );
+  const files = readdirSync(dir).filter((name) => name !== "manual");
+  expect(files.reduce((sum, name) => sum + gzipSync(readFileSync(join(dir, name))).length, 0)).toBeLessThan(150_000);
 });
 
 describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
@@ -145,12 +145,31 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
     await inspect("time");
   });
 
+  test("the router serves every finding's runbook, with its section", async () => {
+    for (const runbook of new Set(Object.values(KINDS).map(([, , , path]) => path))) {
+      const [path, section] = runbook.replace(".md", ".html").split("#");
+      const html = await (await fetch(`${origin}/ui/manual/${path}`)).text();
+      expect(html, runbook).toContain(section === undefined ? "<h1 id=" : ` id="${section}"`);
+    }
+    await page.goto(`${origin}/ui/manual/runbooks/lost-region.html`);
+    await inspect("runbook");
+    await page.click(".brand");
+    await expectTitle(/Everything is healthy/);
+  });
+
+  test("the router is called by its name, and the doctor finds the fleet's store", async () => {
+    expect((await fleet.client("global-1").request<FleetOverview>("/v1/overview")).routers.by).toBe("global-1");
+    expect((await fleet.patina("members", "--global")).stdout).toMatch(/ global-1\n/);
+    expect((await fleet.patina("checkpoint", "doctor")).stdout).toContain("is fully usable");
+  });
+
   test("it follows a region that freezes, dies and is restored, without a reload", async () => {
     await page.evaluate("window.isSamePage = true");
     await page.keyboard.type("gf");
     for (const host of fleet.hosts("syd")) host.freeze();
     await expectText(/apps are served only by other regions[^]*syd does not answer/);
     await inspect("frozen");
+    expect(await page.getAttribute("td a >> text=Runbook", "href")).toBe("/ui/manual/runbooks/lost-region.html");
     for (const name of ["syd-1", "syd-2"]) await fleet.host(name).kill();
     await page.click("text=Open syd");
     await page.click("text=See what can be restored");

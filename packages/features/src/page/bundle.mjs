@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { geoEquirectangular, geoPath } from "d3-geo";
 import { feature } from "topojson-client";
+import { writeManual } from "./manual.mjs";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
 /** As in world-map.tsx. */
@@ -26,6 +27,7 @@ export async function bundleFiles(root, build) {
   });
   cpSync(join(here, "static"), dir, { recursive: true });
   writeFileSync(join(dir, "land.svg"), land());
+  writeManual(root, join(dir, "manual"));
   return [ATLAS];
 }
 

@@ -3,7 +3,6 @@ import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { extname } from "node:path";
 import { gzipSync } from "node:zlib";
-import { must } from "@patina/base";
 import type { Context } from "hono";
 
 /** bundle.mjs writes the files beside the bundled router. This code runs in `global/bundle` or in `regional/bundle`. */
@@ -21,23 +20,28 @@ const HEADERS = {
   vary: "accept-encoding",
 };
 
+interface PageFile {
+  readonly plain: Buffer<ArrayBuffer>;
+  readonly packed: Buffer<ArrayBuffer>;
+  readonly headers: Readonly<Record<string, string>> & { readonly etag: string };
+}
+
+function load(name: string): PageFile {
+  const plain = readFileSync(new URL(name, PAGE_DIR));
+  const etag = `W/"${createHash("sha256").update(plain).digest("base64url")}"`;
+  const headers = { ...HEADERS, etag, "content-type": `${TYPES[extname(name)]}; charset=utf-8` };
+  return { plain, packed: gzipSync(plain), headers };
+}
+
 export function pageFiles(): (c: Context) => Response {
-  const files = new Map(
-    readdirSync(PAGE_DIR).map((name) => {
-      const plain = readFileSync(new URL(name, PAGE_DIR));
-      const etag = `W/"${createHash("sha256").update(plain).digest("base64url")}"`;
-      return [
-        `/ui/${name}`,
-        {
-          plain,
-          packed: gzipSync(plain),
-          headers: { ...HEADERS, etag, "content-type": `${TYPES[extname(name)]}; charset=utf-8` },
-        },
-      ];
-    }),
-  );
+  const names = readdirSync(PAGE_DIR, { recursive: true, encoding: "utf8" }).filter((name) => extname(name) in TYPES);
+  // The page's own files are read together, so that an upgrade cannot mix two releases. The manual is large, and is read on demand.
+  const files = new Map(names.flatMap((name) => (name.startsWith("manual/") ? [] : [[name, load(name)] as const])));
   return ({ req }) => {
-    const { plain, packed, headers } = must(files.get(req.path) ?? files.get("/ui/index.html"), "the page");
+    const name = names.find((it) => req.path === `/ui/${it}`) ?? "index.html";
+    const file = files.get(name) ?? load(name);
+    files.set(name, file);
+    const { plain, packed, headers } = file;
     if (req.header("if-none-match") === headers.etag)
       return new Response(null, { status: 304, headers: { ...headers } });
     const isPacked = req.header("accept-encoding")?.includes("gzip") === true;

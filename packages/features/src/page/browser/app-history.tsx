@@ -1,5 +1,5 @@
 /** An app's past: its changes over time, and its machines at a chosen moment. */
-import type { HistoryChange, HistoryEnd, PastMachines } from "@patina/endpoints";
+import { changeText, type HistoryChange, type HistoryEnd, type PastMachines } from "@patina/endpoints";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { clock, count } from "../words.js";
@@ -55,7 +55,7 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
           aria-valuetext={atMs === undefined ? "now" : clock(atMs)}
           onInput={(event) => choose(event.currentTarget.valueAsNumber)}
         />
-        {atMs === undefined ? "Go back in time to see what ran where" : `Machines at ${clock(atMs)}`}
+        {atMs === undefined ? "Drag the slider to see the machines at an earlier time" : `Machines at ${clock(atMs)}`}
       </label>
       {atMs === undefined ? (
         <Changes changes={changes} />
@@ -71,7 +71,7 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
               badge(state),
               region,
               worker,
-              <code>{address}</code>,
+              <code class="reason">{address}</code>,
             ]}
           />
         )
@@ -85,18 +85,23 @@ function Changes({ changes }: { changes: readonly HistoryChange[] }): JSX.Elemen
   return (
     <Table
       label="Changes"
-      head={["Time", "Machine", "Change", "Region", "Worker"]}
+      head={["Time", "Change", "Region", "Worker", "Machine", "Address"]}
       rows={changes}
       first={5}
-      cells={({ at, id, change, region, from, to }) => [
+      cells={({ at, id, region, from, to }) => [
         clock(at),
-        id,
-        badge(change),
+        badge(changeText({ from, to })),
         region,
-        [...new Set([from?.worker, to?.worker])].filter(Boolean).join(" → "),
+        transition(from?.worker, to?.worker),
+        id,
+        <code class="reason">{transition(from?.address, to?.address)}</code>,
       ]}
     />
   );
+}
+
+function transition(...values: readonly (string | null | undefined)[]): string {
+  return [...new Set(values)].filter(Boolean).join(" → ");
 }
 
 function coverage(end: HistoryEnd | undefined): string {

@@ -14,7 +14,7 @@ const REGIONS_SHOWN = 3;
 /** A search walks the router's whole map, so a larger map is searched less often. */
 const EVERY_MS = { usual: 2000, large: 30_000 };
 const LARGE_APPS = 10_000;
-const FILTERS = { All: null, Hurt: "hurt", Down: "down" } as const;
+const FILTERS = { All: null, Unhealthy: "unhealthy", Down: "down" } as const;
 
 export function AppList({ text, fleet }: { text: string; fleet: FleetOverview }): JSX.Element {
   const address = useAddress();
@@ -33,7 +33,7 @@ export function AppList({ text, fleet }: { text: string; fleet: FleetOverview })
   };
   const controls = (
     <>
-      {number(fleet.apps)} in all
+      {number(fleet.apps)} in total
       {Object.entries(FILTERS).map(([name, value]) => (
         <button aria-pressed={value === health} onClick={() => choose(value)}>
           {name}
@@ -49,7 +49,7 @@ export function AppList({ text, fleet }: { text: string; fleet: FleetOverview })
   );
   return (
     <Panel title="Apps" aside={controls}>
-      {!data?.apps.length && <p class="note">{data === undefined ? (error?.text ?? "Loading.") : "No app found."}</p>}
+      {!data?.apps.length && <p class="note">{data === undefined ? (error?.text ?? "Loading.") : "No apps found."}</p>}
       <ul class="apps">
         {data?.apps.map((it) => (
           <App key={it.app} of={it} />
@@ -59,14 +59,14 @@ export function AppList({ text, fleet }: { text: string; fleet: FleetOverview })
   );
 }
 
-function App({ of: { app, health, regions } }: { of: AppHealthPage["apps"][number] }): JSX.Element {
-  const hurtFirst = regions.toSorted((a, b) => Number(a.cause === undefined) - Number(b.cause === undefined));
+function App({ of: { app, health, regions, emptied } }: { of: AppHealthPage["apps"][number] }): JSX.Element {
+  const unhealthyFirst = regions.toSorted((a, b) => Number(a.cause === undefined) - Number(b.cause === undefined));
   return (
     <li>
       <a data-row href={appPath(app)}>
         {app}
       </a>
-      {hurtFirst.slice(0, REGIONS_SHOWN).map(({ region, class: cls, cause }) =>
+      {unhealthyFirst.slice(0, REGIONS_SHOWN).map(({ region, class: cls, cause }) =>
         cause === undefined ? (
           <span class="chip">{cls === "serving" ? region : `${region} standby`}</span>
         ) : (
@@ -76,7 +76,11 @@ function App({ of: { app, health, regions } }: { of: AppHealthPage["apps"][numbe
         ),
       )}
       {regions.length > REGIONS_SHOWN && <span class="chip">+{regions.length - REGIONS_SHOWN}</span>}
-      {health !== "standby" && <Badge tone={APP_TONES[health]} word={health} />}
+      {emptied ? (
+        <Badge tone="warn" word="no endpoints" />
+      ) : (
+        health !== "standby" && <Badge tone={APP_TONES[health]} word={health} />
+      )}
     </li>
   );
 }

@@ -15,17 +15,23 @@ const percent = (share: number): string => `${Number((100 * share).toPrecision(3
 const pathOf = (app: string, near: string): string =>
   `/v1/apps/${encodeURIComponent(app)}/shares?near=${encodeURIComponent(near)}`;
 
-export function AppShares({ app, callers }: { app: string; callers: readonly string[] }): JSX.Element | null {
+/** The machine counts of `unreachable` regions are only the last known ones. */
+export function AppShares(props: {
+  app: string;
+  callers: readonly string[];
+  unreachable: readonly string[];
+}): JSX.Element | null {
+  const { app, callers, unreachable } = props;
   const [chosen, choose] = useState<string>();
   const near = chosen ?? callers[0];
   const { data } = usePolled<Shares>(near && pathOf(app, near), EVERY_MS);
   if (data === undefined || data.regions.length === 0) return null;
   const weights = [...new Map(data.machines.map((it) => [`${it.region} ${it.weight}`, it])).values()];
   return (
-    <Panel title="Where the traffic goes" aside="choose a region to see why">
+    <Panel title="Traffic split" aside="select a region for details">
       <Table
         label="Traffic by calling region"
-        head={["From callers in", "Goes to"]}
+        head={["Client region", "Destination"]}
         rows={callers}
         first={CALLERS_FIRST}
         cells={(caller) => [
@@ -37,11 +43,11 @@ export function AppShares({ app, callers }: { app: string; callers: readonly str
       />
       <Table
         label="Shares by region"
-        head={["Region", "Passing", `Share from ${near}`, "Because"]}
+        head={["Region", "Healthy", `Share from ${near}`, "Reason"]}
         rows={data.regions}
         cells={({ region, passing, counted, share, why }) => [
           region,
-          `${passing} of ${counted}`,
+          unreachable.includes(region) ? "unknown" : `${passing} of ${counted}`,
           percent(share),
           <span class="reason">{why}</span>,
         ]}
@@ -49,7 +55,7 @@ export function AppShares({ app, callers }: { app: string; callers: readonly str
       {weights.some(({ weight }) => weight !== 1) && (
         <Table
           label="Shares by weight"
-          head={["Region", "Weight", "Share of each machine", "Such as"]}
+          head={["Region", "Weight", "Share of each machine", "Example"]}
           rows={weights}
           cells={({ region, weight, share, id }) => [region, String(weight), percent(share), id]}
         />
@@ -61,5 +67,5 @@ export function AppShares({ app, callers }: { app: string; callers: readonly str
 function Destinations({ app, caller }: { app: string; caller: string }): JSX.Element {
   const { data, error } = usePolled<Shares>(pathOf(app, caller), EVERY_MS);
   const parts = data?.regions.flatMap(({ region, share }) => (share > 0 ? `${region} ${percent(share)}` : []));
-  return <>{parts === undefined ? (error?.text ?? "…") : parts.join(", ") || "nowhere"}</>;
+  return <>{parts === undefined ? (error?.text ?? "…") : parts.join(", ") || "no endpoints"}</>;
 }

@@ -1,7 +1,7 @@
 /** An app: where does it run, and who says so? */
 import type { PlacedRegion, Placement } from "@patina/client";
 import { failedCheck, isFailing, REASON_TEXTS, reasonFor, type RegionMachines } from "@patina/endpoints";
-import { type AppPlace, causeText, shellWord } from "@patina/health";
+import { type AppPlace, causeText, explainCommand } from "@patina/health";
 import type { JSX } from "preact";
 import type { AppHealthPage, FleetOverview } from "../documents.js";
 import { ago, count, number } from "../words.js";
@@ -27,7 +27,7 @@ interface Machine {
   readonly why?: string | undefined;
 }
 
-const SOURCES = { region: "the region", kept: "this router's memory", index: "the index alone" };
+const SOURCES = { region: "the region", kept: "this router's cache", index: "the index only" };
 
 export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): JSX.Element {
   const polled = usePolled<Answer>(`/v1/apps/${encodeURIComponent(app)}/placement?everywhere=true`, 1000);
@@ -50,12 +50,16 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
           ))}
         </div>
       )}
-      <AppShares app={app} callers={fleet.regions.map(({ region }) => region)} />
+      <AppShares
+        app={app}
+        callers={fleet.regions.map(({ region }) => region)}
+        unreachable={regions.flatMap(({ region, source }) => (source === "region" ? [] : region))}
+      />
       <AppHistory app={app} />
-      <Panel title="Machines now" aside="the worst first">
+      <Panel title="Current machines" aside="unhealthy first">
         <Table
           label="Machines"
-          head={["Machine", "State", "Region", "Worker", "Address", "Left out, because"]}
+          head={["Machine", "State", "Region", "Worker", "Address", "Reason for exclusion"]}
           rows={machines}
           cells={({ cells: [id, region, worker, address], why = "", ...state }) => [
             id,
@@ -79,35 +83,42 @@ function AppHeadline(props: {
 }): JSX.Element {
   const { app, answer, judged, machines } = props;
   const { result, endpoints, missing, regions } = answer;
-  const hurt = judged?.regions.flatMap(({ region, cause }) => (cause === undefined ? [] : { region, cause })) ?? [];
+  const unhealthy =
+    judged?.regions.flatMap(({ region, cause }) => (cause === undefined ? [] : { region, cause })) ?? [];
   const serving = regions.flatMap((it) =>
-    it.class === "standby" || hurt.some(({ region }) => region === it.region) ? [] : it.region,
+    it.class === "standby" || unhealthy.some(({ region }) => region === it.region) ? [] : it.region,
   );
   const listed = (names: readonly string[]): string =>
     names.length > 4 ? count(names.length, "region") : new Intl.ListFormat("en-GB").format(names.toSorted());
+  const isEmpty = result === "absent" || serving.length === 0 || endpoints?.length === 0;
   const titles = {
-    found: serving.length === 0 ? `${app} is on standby` : `${app} runs in ${listed(serving)}`,
-    absent: `${app} runs nowhere`,
-    unknown: `No region can say where ${app} runs`,
+    found: isEmpty ? `${app} has no endpoints` : `${app} runs in ${listed(serving)}`,
+    absent: `${app} has no machines in any region`,
+    unknown: `The state of ${app} is unknown`,
   };
   const out = machines.filter(({ tone }) => tone === "bad");
   const reasons = [...new Set(out.flatMap(({ why }) => why ?? []))];
   const isDown = judged?.health === "down";
-  const isHurt = isDown || hurt.length > 0;
-  const where = isDown ? "" : ` in ${listed(hurt.map(({ region }) => region))}, and runs in ${listed(serving)}`;
-  const usual = missing.length + out.length > 0 ? "warn" : serving.length > 0 ? "good" : "idle";
+  const isUnhealthy = isDown || unhealthy.length > 0;
+  const where = isDown ? "" : ` in ${listed(unhealthy.map(({ region }) => region))}, and runs in ${listed(serving)}`;
+  const usual = isEmpty || missing.length + out.length > 0 ? "warn" : "good";
   return (
     <Headline
-      tone={isHurt ? APP_TONES[isDown ? "down" : "degraded"] : usual}
-      title={isHurt ? `${app} is down${where}` : titles[result]}
+      tone={isUnhealthy ? APP_TONES[isDown ? "down" : "degraded"] : usual}
+      title={isUnhealthy ? `${app} is down${where}` : titles[result]}
     >
-      {hurt.map(({ region, cause }) => `In ${region}, ${causeText(cause)}. `)}
+      {unhealthy.map(({ region, cause }) => `In ${region}, ${causeText(cause)}. `)}
       {endpoints !== undefined &&
-        `Proxies get ${count(endpoints.length, "endpoint")}${isDown && endpoints.length > 0 ? " as the last resort" : ""}. `}
+        `Proxies get ${count(endpoints.length, "endpoint")}${isDown && endpoints.length > 0 ? " that may still be running" : ""}. `}
       {out.length > 0 &&
-        `${count(out.length, "machine")} ${out.length === 1 ? "does" : "do"} not pass: ${reasons.join("; ")}. `}
+        `${count(out.length, "machine")} ${out.length === 1 ? "is" : "are"} unavailable${unhealthy.length > 0 ? "" : ` (${reasons.join("; ").replaceAll(/\bits\b/g, "the")})`}. `}
+      {machines.length > 0 && machines.every(({ tone }) => tone === "idle") && "None of its machines is started. "}
       {missing.length > 0 && `No answer from ${missing.map(({ region }) => region).join(", ")}. `}
-      {isHurt && <code>patina apps explain {shellWord(app)}</code>}
+      {(isUnhealthy || isEmpty) && (
+        <span class="line">
+          For the cause and the next step, run <code>{explainCommand(app)}</code>.
+        </span>
+      )}
     </Headline>
   );
 }
@@ -125,10 +136,7 @@ function RegionCard({
   const meant = machinesIn(of).filter(({ tone }) => tone !== "idle");
   const passing = <Share part={meant.filter(({ tone }) => tone !== "bad").length} whole={meant.length} />;
   const isLive = source === "region";
-  const standing =
-    place?.cause === undefined && (meant.length === 0 || meant.some(({ tone }) => tone !== "bad"))
-      ? ({ tone: isLive ? "good" : "warn", word: isLive ? "live" : "last known" } as const)
-      : ({ tone: "bad", word: "down" } as const);
+  const standing = standingIn(of, meant, place);
   return (
     <section class={`panel card ${standing.tone}`}>
       <div class="panel-head">
@@ -142,17 +150,14 @@ function RegionCard({
       <Facts
         kind="facts"
         facts={[
-          [
-            "Machines passing",
-            isLive ? passing : source === "index" ? "unknown" : <small>last known: {passing}</small>,
-          ],
+          ["Healthy machines", isLive ? (meant.length === 0 ? "none started" : passing) : "unknown"],
           serverOf(fleet) === "worker"
             ? ["Class", of.class ?? "unknown"]
             : [
-                "The index says",
-                `${of.class ?? "nothing yet"}, ${ago(fleet.regions.find((it) => it.region === region)?.heardAgeMs)}`,
+                "Global index",
+                `${of.class ?? "not listed yet"}, ${ago(fleet.regions.find((it) => it.region === region)?.heardAgeMs)}`,
               ],
-          ["Answer from", `${SOURCES[source]}, ${ago(ageMs)}`],
+          ["Data from", `${SOURCES[source]}, ${ago(ageMs)}`],
         ]}
       />
       <Tiles
@@ -162,6 +167,18 @@ function RegionCard({
       {leftOut > 0 && <p class="note">{number(leftOut)} more are not shown.</p>}
     </section>
   );
+}
+
+/** `meant` are the machines that should serve traffic. */
+function standingIn(
+  { source }: Region,
+  meant: readonly Machine[],
+  place: AppPlace | undefined,
+): { tone: Tone; word: string } {
+  if (place?.cause !== undefined) return { tone: "bad", word: place.cause === "region-lost" ? "unreachable" : "down" };
+  if (source !== "region") return { tone: "warn", word: "last known" };
+  if (meant.length === 0) return { tone: "idle", word: "no endpoints" };
+  return meant.some(({ tone }) => tone !== "bad") ? { tone: "good", word: "serving" } : { tone: "bad", word: "down" };
 }
 
 function machinesIn(of: Region): Machine[] {

@@ -1,5 +1,5 @@
 /** The first view: is everything healthy, and if not, where is the problem? */
-import { backlogText, factsOfFleet, judgeFleet } from "@patina/health";
+import { backlogText, factsOfFleet, judgeFleet, uncheckedText } from "@patina/health";
 import type { JSX } from "preact";
 import type { FleetOverview, RegionOverview } from "../documents.js";
 import { ago, count, number } from "../words.js";
@@ -20,6 +20,7 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
   const rank = (region: RegionOverview): number => TONE_ORDER.indexOf(standingOf(region).tone);
   const regions = fleet.regions.toSorted((a, b) => rank(a) - rank(b));
   const findings = judgeFleet(factsOfFleet(fleet));
+  const unchecked = uncheckedText(fleet.hurt?.emptied?.unchecked ?? []);
   const sum = (of: (region: RegionOverview) => number): number => regions.reduce((all, region) => all + of(region), 0);
   const healthy = sum((region) => Number(standingOf(region).tone === "good"));
   const running = sum(({ report, failure }) => (failure === null ? (report?.workers.alive ?? 0) : 0));
@@ -49,8 +50,8 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
         <Verdict findings={findings} />
       ) : healthy === regions.length && healthy > 0 ? (
         <Headline tone="good" title="Everything is healthy">
-          All {count(running, "worker")} in {count(healthy, "region")} are running, no app is hurt, and no agent has a
-          warning.
+          All {count(running, "worker")} in {count(healthy, "region")} are running, no app is down or degraded, and no
+          agent has a warning.{unchecked && ` ${unchecked}.`}
         </Headline>
       ) : (
         <Headline tone="idle" title="Waiting for the regions" />
@@ -69,9 +70,7 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
         </div>
       )}
       <AppList text="" fleet={fleet} />
-      {server === "router" && (
-        <Events title="Events of the global tier" events={routers.events} command="patina events --global" />
-      )}
+      {server === "router" && <Events title="Global events" events={routers.events} command="patina events --global" />}
     </>
   );
 }
@@ -129,7 +128,7 @@ function RegionTable({ regions }: { regions: readonly RegionOverview[] }): JSX.E
       .map(([name]) => name),
   ];
   return (
-    <Panel title="Regions" aside="the worst first">
+    <Panel title="Regions" aside="unhealthy first">
       <Table
         label="Regions"
         head={head}

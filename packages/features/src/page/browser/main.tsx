@@ -15,12 +15,12 @@ import { serverOf } from "./tones.js";
 import { FoundWorkerList, WorkerView } from "./worker-view.js";
 
 const OLD_AFTER_MS = 5000;
-const KEYS = [
+const SHORTCUTS = [
   ["Find an app or a worker", "/"],
   ["Next row, previous row", "j k"],
   ["Go to the fleet", "g f"],
   ["Go to the timeline", "g t"],
-  ["Show these keys", "?"],
+  ["Show these shortcuts", "?"],
 ] as const;
 
 function Page(): JSX.Element {
@@ -52,16 +52,16 @@ function Page(): JSX.Element {
         </form>
         <a href={TIMELINE}>Timeline</a>
         {polled.data &&
-          (isOld ? <Badge tone="bad" word={`${duration(ageMs)} old`} /> : <Badge tone="good" word="live" />)}
-        <button class="keys" onClick={() => document.querySelector("dialog")?.showModal()}>
-          Keys
+          (isOld ? <Badge tone="bad" word={`${duration(ageMs)} old`} /> : <Badge tone="idle" word="connected" />)}
+        <button class="shortcuts" onClick={() => document.querySelector("dialog")?.showModal()}>
+          Shortcuts
         </button>
       </header>
       <main tabIndex={-1} class={isOld ? "old" : ""}>
         {isOld && (
           <p class="banner" role="alert">
-            {polled.error?.status ? polled.error.text : `This ${serverOf(polled.data)} does not answer.`} The page shows
-            its last data, and keeps trying.
+            {polled.error?.status ? polled.error.text : `This ${serverOf(polled.data)} does not answer.`} This page is
+            showing the last data that it received, and will keep retrying.
           </p>
         )}
         {kind !== "" && <Trail kind={kind} name={name} part={part} worker={worker} />}
@@ -71,8 +71,8 @@ function Page(): JSX.Element {
           <View fleet={polled.data} isOld={isOld} path={[kind, name, part, worker]} query={searchParams} />
         )}
       </main>
-      <dialog aria-label="Keys">
-        <Facts kind="facts" facts={KEYS.map(([what, keys]) => [what, <code>{keys}</code>])} />
+      <dialog aria-label="Keyboard shortcuts">
+        <Facts kind="facts" facts={SHORTCUTS.map(([what, keys]) => [what, <code>{keys}</code>])} />
         <form method="dialog">
           <button>Close</button>
         </form>
@@ -97,12 +97,17 @@ function View(props: {
     return <WorkerView key={worker} region={region} worker={worker} />;
   if (kind === "regions") return <RegionView key={name} region={name} />;
   if (kind === "timeline") return <TimelineView since={query.get("since")} />;
-  if (kind !== "") return <Headline tone="idle" title="There is no such view" />;
+  if (kind !== "") return <Headline tone="idle" title="Page not found" />;
   if (text === "" && health === null) return <FleetView fleet={fleet} isOld={isOld} />;
-  const filtered = health === "down" ? "Apps that are down" : "Apps that are hurt";
+  const filtered =
+    health === "down"
+      ? "Apps that are down"
+      : health === "emptied"
+        ? "Apps that recently lost their last endpoint"
+        : "Unhealthy apps";
   return (
     <>
-      <Headline tone="idle" title={text === "" ? filtered : `Names with “${text}”`} />
+      <Headline tone="idle" title={text === "" ? filtered : `Search results for “${text}”`} />
       <AppList text={text} fleet={fleet} />
       {text !== "" && <FoundWorkerList text={text} />}
     </>

@@ -1,8 +1,11 @@
-/** Gives every view a real address, and the page its keys. */
+/** Gives every view a real address, and the page its keyboard shortcuts. */
 import { useEffect, useState } from "preact/hooks";
 
 export const FLEET = "/ui/";
 export const TIMELINE = "/ui/timeline";
+const MANUAL = "/ui/manual/";
+/** For a path such as `ops/runbooks/lost-node.md`. */
+export const manualPath = (page: string): string => page.replace(/^ops\//, MANUAL).replace(".md", ".html");
 export const appPath = (app: string): string => `/ui/apps/${encodeURIComponent(app)}`;
 export const regionPath = (region: string): string => `/ui/regions/${encodeURIComponent(region)}`;
 export const workerPath = (region: string, worker: string): string =>
@@ -27,6 +30,7 @@ export function useAddress(): URL {
 export function followLink(event: MouseEvent): void {
   const address = (event.target as Element).closest("a")?.getAttribute("href");
   if (address?.startsWith(FLEET) !== true || event.metaKey || event.ctrlKey || event.shiftKey) return;
+  if (address.startsWith(MANUAL)) return;
   event.preventDefault();
   open(address);
 }

@@ -43,8 +43,8 @@ export function Waiting({ error }: Polled<unknown>): JSX.Element {
       </Headline>
     );
   return (
-    <Headline tone="idle" title="This fleet asks who you are">
-      Run <code>patina ui</code> on your own host. It serves this page with your own rights.
+    <Headline tone="idle" title="Authentication required">
+      Run <code>patina ui</code> on your workstation. It serves this page using your credentials.
     </Headline>
   );
 }
@@ -122,7 +122,7 @@ export function Table<T>(props: {
       </div>
       {rows.length > shown && (
         <button class="more" onClick={() => setShown(shown + ROWS_MORE)}>
-          Show more of {number(rows.length)}
+          Show more ({number(rows.length)} in total)
         </button>
       )}
     </>

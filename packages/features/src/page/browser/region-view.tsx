@@ -30,30 +30,30 @@ export function RegionView({ region }: { region: string }): JSX.Element {
           {failure !== null && <a href={`${regionPath(region)}/time`}>See what can be restored</a>}
         </Verdict>
       ) : report === null ? (
-        <Headline tone="idle" title={`Asking ${region}`} />
+        <Headline tone="idle" title={`Checking ${region}`} />
       ) : (
         <Headline tone="good" title={`${region} is healthy`}>
-          Every worker is running, and no copy is known to differ.
+          Every worker is running, and no replica is known to differ.
         </Headline>
       )}
       <div class="panel">
         <Facts kind="figures" facts={[...regionFacts(polled.data), ["Generation", generation]]} />
       </div>
       {report !== null && (
-        <Panel title="Workers" aside={`as ${report.by} saw them ${ago(report.ageMs)}`}>
+        <Panel title="Workers" aside={`reported by ${report.by} ${ago(report.ageMs)}`}>
           <Workers region={region} tiles={report.tiles ?? []} isOld={failure !== null} />
         </Panel>
       )}
       {failure === null ? (
         <Panel title="Changed rows" aside={report && `the region answers in ${report.tookMs} ms`}>
           <Bars
-            label={most === 0 ? `none for ${changes.length} s` : `up to ${number(most)} a second`}
+            label={most === 0 ? `none for ${changes.length} s` : `up to ${number(most)} per second`}
             bars={[...Array<number>(SECONDS - changes.length).fill(0), ...changes]}
             from="2 min ago"
           />
         </Panel>
       ) : (
-        <Panel title="The last request">
+        <Panel title="Last error">
           <p class="note">{failure}</p>
         </Panel>
       )}

@@ -34,7 +34,7 @@ export function TimeView({ region, overview }: { region: string; overview: Regio
   if (oldest === undefined || newest === undefined) {
     return (
       <Headline tone="warn" title={`No checkpoint of ${region} was found`}>
-        Ask its own store with <code>patina checkpoint list --region {region}</code>.
+        Check the region's own store with <code>patina checkpoint list --region {region}</code>.
       </Headline>
     );
   }
@@ -66,7 +66,7 @@ export function TimeView({ region, overview }: { region: string; overview: Regio
         </label>
       </Panel>
       <Preview {...{ region, isDown, path, chosen, lastDrill }} ageMs={nowMs - chosen.atMs} />
-      <Panel title="Checkpoints" aside="the newest first">
+      <Panel title="Checkpoints" aside="newest first">
         <Table
           label="Checkpoints"
           head={["Taken", "Kind", "Generation"]}
@@ -134,7 +134,7 @@ function Preview(
     ? `patina region restore --region ${region} --from ${chosen.id}`
     : `patina region rollback --region ${region} --to ${chosen.id}`;
   return (
-    <Panel title={`Back to ${clock(chosen.atMs)}`} aside={polled.error?.text}>
+    <Panel title={`Restore to ${clock(chosen.atMs)}`} aside={polled.error?.text}>
       <Facts
         kind="figures"
         facts={[
@@ -153,7 +153,7 @@ function Preview(
         )}
       </div>
       <p class="note">
-        {isDown && "Restore a region only if its data is lost: a region that is merely cut off returns by itself. "}
+        {isDown && "Restore a region only if its data is lost: after a network partition, it recovers by itself. "}
         This page changes nothing. Add <code>--dry-run</code> to see the plan first.
       </p>
     </Panel>
@@ -163,10 +163,10 @@ function Preview(
 /** What the region's loss would cost now. */
 function backupText(overview: RegionOverview | undefined): string {
   const waitingMs = overview?.failure === null ? overview.report?.checkpoints?.waitingMs : undefined;
-  if (waitingMs === undefined) return "Whether later changes wait is unknown.";
+  if (waitingMs === undefined) return "It is unknown whether the backup is up to date.";
   return waitingMs === 0
     ? "The backup is up to date."
-    : `Later ${backlogText(waitingMs)}, and would be lost with the region.`;
+    : `The backup is ${backlogText(waitingMs)}. If the region lost all its disks now, newer changes would be lost.`;
 }
 
 function backupFault(overview: RegionOverview | undefined): { tone: Tone; text: string } | undefined {

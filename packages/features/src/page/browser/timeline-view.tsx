@@ -31,11 +31,11 @@ export function TimelineView(props: { since: string | null }): JSX.Element {
   const kinds: readonly TimelineEntry["kind"][] = FILTERS[filter];
   const leftOut = kinds.reduce((sum, kind) => sum + (more[kind] ?? 0), 0);
   const notes = [
-    ...(leftOut > 0 ? [`At least ${number(leftOut)} earlier ones are left out.`] : []),
+    ...(leftOut > 0 ? [`At least ${number(leftOut)} earlier entries are not shown.`] : []),
     ...gaps
       .slice(0, GAPS_NAMED_MAX)
       .map(({ cluster, reason }) => `Changes of apps in ${cluster} may be missing: ${reason}.`),
-    ...(gaps.length > GAPS_NAMED_MAX ? ["The command names further gaps."] : []),
+    ...(gaps.length > GAPS_NAMED_MAX ? ["Run the command above to see the other gaps."] : []),
   ];
   const spans = Object.entries(SPANS).map(([span, name]) => (
     <button aria-pressed={span === since} onClick={() => go(`${TIMELINE}?since=${span}`, "replaceState")}>
@@ -51,7 +51,7 @@ export function TimelineView(props: { since: string | null }): JSX.Element {
     <>
       <Headline tone={missing.length > 0 ? "warn" : "idle"} title={`What changed in the last ${SPANS[since]}`}>
         {polled.isCurrent ? summary(polled.data) : "Loading."}
-        {missing.map(({ cluster, reason }) => ` Nothing from ${cluster}: ${reason}.`)} {polled.error?.text}
+        {missing.map(({ cluster, reason }) => ` No data from ${cluster}: ${reason}.`)} {polled.error?.text}
       </Headline>
       <Panel title="Timeline" aside={<code>patina timeline --since {since}</code>}>
         <div class="legend timeline-choices">

@@ -19,9 +19,9 @@ export const APP_TONES: Readonly<Record<AppState, Tone>> = {
 export const WORKER_STATES: Readonly<Record<WorkerState, { tone: Tone; word: string }>> = {
   dead: { tone: TONES[severityOf("silent-agent")], word: "down" },
   stopped: { tone: TONES[severityOf("silent-agent")], word: "stopped" },
-  differs: { tone: TONES[severityOf("differing-copies")], word: "differing" },
+  differs: { tone: TONES[severityOf("differing-copies")], word: "data differs" },
   behind: { tone: TONES[severityOf("unready-agent")], word: "not ready" },
-  suspect: { tone: "idle", word: "slow to answer" },
+  suspect: { tone: "idle", word: "responding slowly" },
   alive: { tone: "good", word: "running" },
 };
 
@@ -42,10 +42,23 @@ export function regionFindings(region: RegionOverview): Finding[] {
 export function standingOf(region: RegionOverview): { readonly tone: Tone; readonly word: string } {
   const [worst] = regionFindings(region);
   if (worst !== undefined) return { tone: TONES[worst.severity], word: wordOf(worst) };
-  return region.report === null ? { tone: "idle", word: "asking" } : { tone: "good", word: "healthy" };
+  return region.report === null ? { tone: "idle", word: "checking" } : { tone: "good", word: "healthy" };
 }
 
-/** One drained worker must not read like a drained region. */
+/** Badges for findings whose names are not plain words. One drained worker must not read like a drained region. */
+const BADGES: Readonly<Record<string, string>> = {
+  drained: "drain in effect",
+  "lost-region": "unreachable",
+  "silent-region": "no heartbeat",
+  "silent-agent": "worker down",
+  "silent-registrar": "registrar down",
+  "silent-seeds": "seeds unreachable",
+  "unready-agent": "worker not ready",
+  "refused-checkpoint": "backup failing",
+  "failing-checkpoints": "backup failing",
+  "waiting-changes": "backup behind",
+};
+
 function wordOf({ name }: Finding): string {
-  return name === "drained" ? "has a drain" : name.replaceAll("-", " ");
+  return BADGES[name] ?? name.replaceAll("-", " ");
 }

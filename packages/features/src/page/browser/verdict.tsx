@@ -1,11 +1,12 @@
 /** Shows the judge's findings: the effect as the headline, then the causes, each with the next command. */
 import { APPS, type Finding, GLOBAL, nextStepOf, SEVERITIES, workerOf } from "@patina/health";
 import type { ComponentChildren, JSX } from "preact";
-import { FLEET, regionPath, workerPath } from "./navigation.js";
+import { appPath, FLEET, manualPath, regionPath, workerPath } from "./navigation.js";
 import { Badge, Headline, Panel, Table } from "./parts.js";
 import { TONES } from "./tones.js";
 
 const SHOWN_FIRST = 4;
+const APP_FILTERS: Readonly<Record<string, string>> = { "down-apps": "down", "emptied-apps": "emptied" };
 
 /** Needs at least one finding. `here` is the view's own address, to which no finding links. */
 export function Verdict(props: {
@@ -15,8 +16,12 @@ export function Verdict(props: {
 }): JSX.Element {
   const { findings, here, children } = props;
   const apps = findings.filter(({ subject }) => subject === APPS);
-  const heads = apps.length > 0 ? apps : findings.slice(0, 1);
-  const others = findings.slice(heads.length);
+  const causes = findings.filter(({ subject }) => subject !== APPS);
+  const hasUnhealthyApps = apps.some(({ severity }) => severity !== "note");
+  // An app may have been scaled to zero on purpose, so that note must not take the headline from a fault.
+  const isCauseFirst = apps.length === 0 || (!hasUnhealthyApps && causes[0]?.severity !== "note");
+  const heads = isCauseFirst ? [...causes.slice(0, 1), ...apps] : apps;
+  const others = causes.filter((it) => !heads.includes(it));
   const worst = SEVERITIES.find((severity) => findings.some((it) => it.severity === severity)) ?? "note";
   const linkOf = (finding: Finding): JSX.Element | undefined => {
     const [address, name] = placeOf(finding) ?? [];
@@ -32,23 +37,23 @@ export function Verdict(props: {
         {heads.map((it, at) => (
           <span class="line">
             {at > 0 && <b>{it.title}: </b>}
-            <Sentences texts={[it.detail, it.subject === APPS ? undefined : nextStepOf(it)]} /> {linkOf(it)}{" "}
-            {at === 0 && children}
+            <Advice of={it}>
+              {linkOf(it)} {at === 0 && children}
+            </Advice>
           </span>
         ))}
       </Headline>
       {others.length > 0 && (
-        <Panel title={apps.length > 0 ? "Causes, and what to do" : "Also needs attention"}>
+        <Panel title={hasUnhealthyApps ? "Possible causes" : "Also needs attention"}>
           <Table
             label="Findings"
-            head={["Finding", "What to do"]}
+            head={["Issue", "What to do"]}
             rows={others}
             first={SHOWN_FIRST}
             cells={(it) => [
               <Badge tone={TONES[it.severity]} word={it.title} />,
               <span class="prose">
-                <Sentences texts={[it.detail, nextStepOf(it)]} /> {linkOf(it)}
-                <small class="line">{it.runbook}</small>
+                <Advice of={it}>{linkOf(it)}</Advice>
               </span>,
             ]}
           />
@@ -59,12 +64,46 @@ export function Verdict(props: {
 }
 
 function placeOf({ name, cluster, subject, count }: Finding): readonly [address: string, words: string] | undefined {
-  if (subject === APPS) return [`${FLEET}?health=${name === "down-apps" ? "down" : "hurt"}`, "List them"];
+  if (subject === APPS) return [`${FLEET}?health=${APP_FILTERS[name] ?? "unhealthy"}`, "List the apps"];
   if (cluster === GLOBAL) return undefined;
   const worker = workerOf(subject);
   // A report that names no agent has only their number as its subject.
   const isOfWorker = subject !== cluster && count === 1 && !worker.includes(" ");
   return isOfWorker ? [workerPath(cluster, worker), `Open ${worker}`] : [regionPath(cluster), `Open ${cluster}`];
+}
+
+/** What happened, its effect on traffic, and the next step. `children` are further links. */
+function Advice({ of, children }: { of: Finding; children: ComponentChildren }): JSX.Element {
+  const { detail, impact, runbook, apps = [] } = of;
+  const words = detail.split(/(, | \()/);
+  const linkTo = (app: string, text = app): JSX.Element => (
+    <a data-row href={appPath(app)}>
+      {text}
+    </a>
+  );
+  // An agent's message begins in lower case. Only these words are capitalized, because others may be names.
+  const happened = detail.replace(
+    /^(th(e|is|ese)|an?|its|no|every|machines|traffic) /,
+    (word) => word.charAt(0).toUpperCase() + word.slice(1),
+  );
+  return (
+    <>
+      {apps.length === 0 ? (
+        <Sentences texts={[happened]} />
+      ) : (
+        [...words.map((word, at) => (apps.includes(word) && words.indexOf(word) === at ? linkTo(word) : word)), "."]
+      )}{" "}
+      <Sentences texts={[impact]} />
+      <span class="line">
+        <Sentences texts={[nextStepOf(of)]} />
+      </span>
+      <span class="links">
+        {apps.filter((app) => !words.includes(app)).map((app) => linkTo(app, `Open ${app}`))}
+        {children}
+        <a href={manualPath(runbook)}>Runbook</a>
+      </span>
+    </>
+  );
 }
 
 /** Words between backticks are a command. */

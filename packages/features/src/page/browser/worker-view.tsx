@@ -38,7 +38,8 @@ export function WorkerView({ region, worker }: { region: RegionOverview; worker:
           tone={host?.state === "up" ? "good" : "idle"}
           title={`${worker} ${host === undefined ? "has no agent" : `is ${host.state}`}`}
         >
-          {polled.error?.text ?? (host?.version ? "Its agent has no warning." : "No agent tells its findings.")}
+          {polled.error?.text ??
+            (host?.version ? "Its agent reports no issues." : "No agent is reporting for this worker.")}
         </Headline>
       )}
       <div class="panel">
@@ -46,16 +47,16 @@ export function WorkerView({ region, worker }: { region: RegionOverview; worker:
           kind="figures"
           facts={[
             ["State", host?.state ?? "no agent"],
-            ["For", durationOf(host)],
-            ["Machines passing", <Share part={passing} whole={meant} />],
+            ["Duration", durationOf(host)],
+            ["Healthy machines", <Share part={passing} whole={meant} />],
             ["Version", host?.version ?? "unknown"],
           ]}
         />
       </div>
-      <Panel title="Hosts" aside="all that have had this name">
+      <Panel title="Hosts" aside="every host that has used this name">
         <Table
           label="Hosts"
-          head={["Address", "Node", "State", "For"]}
+          head={["Address", "Node", "State", "Duration"]}
           rows={hosts}
           cells={(it) => [
             <code>{it.api ?? "unknown"}</code>,
@@ -78,7 +79,7 @@ function Machines({ machines, leftOut }: Pick<WorkerReport, "machines" | "leftOu
   const toneOf = (standing: string): Tone => (standing === "passing" ? "good" : standing === "idle" ? "idle" : "bad");
   const rank = ({ standing }: WorkerReport["machines"][number]): number => TONE_ORDER.indexOf(toneOf(standing));
   return (
-    <Panel title="Machines" aside={`${count(machines.length + leftOut, "machine")}, the worst first`}>
+    <Panel title="Machines" aside={`${count(machines.length + leftOut, "machine")}, unhealthy first`}>
       <Table
         label="Machines"
         head={["App", "Machine", "Address", "State"]}
@@ -104,7 +105,7 @@ export function FoundWorkerList({ text }: { text: string }): JSX.Element | null 
   const { data } = usePolled<FoundWorkers>(`/v1/overview/workers?contains=${encodeURIComponent(text)}`, 3 * EVERY_MS);
   if (data === undefined || data.workers.length === 0) return null;
   return (
-    <Panel title="Workers" aside={data.missing.length > 0 && `without ${data.missing.join(", ")}`}>
+    <Panel title="Workers" aside={data.missing.length > 0 && `no data from ${data.missing.join(", ")}`}>
       <ul class="apps">
         {data.workers.map(({ region, worker, state }) => (
           <li key={`${region} ${worker}`}>

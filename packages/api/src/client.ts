@@ -32,6 +32,7 @@ import { appErrorOf, brokenOff, isMissingRoute, missingRoute, notJson } from "./
 import { identifiedFetch, type Sign } from "./client-fetch.js";
 import { deadlineSignal } from "./deadline.js";
 
+export { assertShallow } from "./bodies/exact-json.js";
 export { isUntrusted } from "./client-errors.js";
 export { dropOpeningConnections } from "./client-connections.js";
 export { authorizedFetch, type Sign, trustingFetch } from "./client-fetch.js";

@@ -13,6 +13,7 @@
  */
 export { waitForAgent } from "./agent-wait.js";
 export { assertMayRead, compareCatalogs, type Compared, datacentersOf } from "./compare/catalogs.js";
+export { isNamedBy } from "./compare/differences.js";
 export { ConsulApi } from "./follow/consul-api.js";
 export { keepClusterRegistered, leaveCluster } from "./registering-cluster.js";
 export { keepRegistered, leave, type Worker } from "./registering.js";

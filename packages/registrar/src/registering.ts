@@ -120,7 +120,8 @@ async function openSources(
     const { rows } = await new OwnRows(client, self.node, "consul").read();
     return new Map([...rows].map(([id, { app }]) => [id, String(app)]));
   };
-  if (fromConsul !== undefined) sources.set("consul", new FollowedConsul(fromConsul, names));
+  if (fromConsul !== undefined)
+    sources.set("consul", new FollowedConsul(fromConsul, names, { name: self.node, place: address }));
   const stored = new Map<SourceName, StoredRows>();
   for (const name of sources.keys()) stored.set(name, (await new OwnRows(client, self.node, name).read()).rows);
   return { sources, agent, stored };

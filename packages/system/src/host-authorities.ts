@@ -21,11 +21,18 @@ const CERTIFICATE = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END (TRUSTE
 
 let last: { readonly places: string; readonly context: SecureContext } | undefined;
 
-/** The files are read once, since parsing them blocks the thread for a tenth of a second. */
+/** The files are read once, since parsing them blocks the thread for a tenth of a second. As in Go and curl, an intermediate CA needs no root. */
 export function hostAuthorities(): SecureContext {
   const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: dirs, NODE_EXTRA_CA_CERTS: extra } = hostSettings();
   const places = JSON.stringify([bundle, dirs, extra]);
   if (last?.places === places) return last.context;
+  last = { places, context: createSecureContext({ ca: hostCertificates(), allowPartialTrustChain: true }) };
+  return last.context;
+}
+
+/** For a client that needs its own context, because it has a certificate. */
+export function hostCertificates(): string[] {
+  const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: dirs, NODE_EXTRA_CA_CERTS: extra } = hostSettings();
   const files = [
     ...(extra ? [extra] : []),
     ...(bundle ? [bundle] : BUNDLES),
@@ -34,8 +41,7 @@ export function hostAuthorities(): SecureContext {
   // Most certificates are in several places, with different line breaks.
   const all = [...rootCertificates, ...files.flatMap(certificatesIn)];
   const distinct = new Map(all.map((pem) => [pem.replaceAll(/\s/g, ""), pem]));
-  last = { places, context: createSecureContext({ ca: [...distinct.values()] }) };
-  return last.context;
+  return [...distinct.values()];
 }
 
 function filesIn(dir: string): string[] {

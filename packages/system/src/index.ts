@@ -32,7 +32,7 @@ export { answer } from "./threads/rpc-server.js";
 export { RpcWorker } from "./threads/rpc-worker.js";
 export { limitHeapGrowth } from "./heap-growth.js";
 export { lowerHelperThreadPriority, lowerThreadPriority } from "./threads/thread-priority.js";
-export { hostAuthorities } from "./host-authorities.js";
+export { hostAuthorities, hostCertificates } from "./host-authorities.js";
 export { type HostSettings, hostSettings } from "./host-settings.js";
 export { type Priority, withPriority } from "./journal.js";
 export { addressesOfName, interfaceAddresses, OwnAddresses, sourceTowards } from "./own-addresses.js";

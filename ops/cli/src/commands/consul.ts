@@ -1,16 +1,17 @@
 /** `patina consul compare`: says whether Consul's callers would get the same instances from Patina. */
-import { AppError, EXIT } from "@patina/base";
+import { AppError, EXIT, printable } from "@patina/base";
 import { findRegionAgent } from "@patina/operator";
-import { assertMayRead, compareCatalogs, type Compared, ConsulApi, datacentersOf } from "@patina/registrar";
+import { assertMayRead, compareCatalogs, type Compared, ConsulApi, datacentersOf, isNamedBy } from "@patina/registrar";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { counted, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, secondsIn, withCommon } from "./options.js";
+import { counted, note, print, renderTable } from "../output.js";
+import { collect, type CommonOptions, fleetOf, secondsIn, withCommon } from "./options.js";
 
 interface CompareFlags extends CommonOptions {
   readonly region?: string;
   readonly datacenter?: string;
   readonly consulNodes?: boolean;
+  readonly accept?: readonly string[];
   readonly within: number;
 }
 
@@ -26,11 +27,16 @@ export function addConsul(program: Command): void {
   withCommon(
     consul
       .command("compare [services...]")
-      .description("list the instances that differ between Patina and the Consul at CONSUL_HTTP_ADDR"),
+      .description("list what would change for clients that move to Patina from the Consul at CONSUL_HTTP_ADDR"),
   )
     .option("--region <region>", "only this region (default: that of each of Consul's datacenters)")
     .option("--datacenter <name>", "Consul's name for that region, if it is another")
     .option("--consul-nodes", "leave out the pods and workers that are no nodes of Consul")
+    .option(
+      "--accept <name>",
+      "do not fail for this difference, such as query:db or 'NodeMeta:*' (repeatable)",
+      collect,
+    )
     .option("--within <seconds>", "how long a difference may last before it counts", secondsIn, WITHIN_SECONDS)
     .action(compare);
 }
@@ -45,30 +51,54 @@ async function compare(services: readonly string[], flags: CompareFlags): Promis
       hint: `Name one of ${all.join(", ")} with --datacenter, or set CONSUL_HTTP_ADDR to an agent of that datacenter.`,
     });
   await assertMayRead(consul, services);
+  const { accept = [] } = flags;
   const results: Result[] = [];
   for (const datacenter of named === undefined ? all : [named]) {
     const region = flags.region ?? (Object.hasOwn(fleet.regions, datacenter) ? datacenter : null);
     const agent = region === null ? undefined : await findRegionAgent(fleet, region);
-    const pair = { consul, datacenter, region: agent, isOfConsulNodes: flags.consulNodes === true };
+    const pair = { consul, datacenter, region: agent, isOfConsulNodes: flags.consulNodes === true, accept };
     results.push({ datacenter, region, ...(await compareCatalogs(pair, services, flags.within * 1000)) });
   }
   const unknown = services.filter((name) => results.every((it) => it.unknown.includes(name.toLowerCase())));
   const lacking = unknown.map((name) => `neither side has the service ${name}\n`);
   print(flags.output, { datacenters: results }, () => [...results.map(textOf), ...lacking].join(""));
-  if (results.some(({ differences }) => differences.length > 0)) process.exitCode = EXIT.findings;
+  const accepted = results.flatMap((it) => it.accepted);
+  for (const pattern of accept)
+    if (!accepted.some((it) => isNamedBy(pattern, it))) note(`--accept ${pattern} matches no difference`);
+  if (results.some(({ differences }) => differences.length > 0)) {
+    if (flags.output === "table")
+      note("If none of the clients that you move depends on a difference, pass its name to --accept.");
+    process.exitCode = EXIT.findings;
+  }
   // A misspelt service, or a token without rights, must not pass for a finished move.
   else if (unknown.length > 0 || results.every((it) => it.services === 0)) process.exitCode = EXIT.absent;
 }
 
-function textOf({ datacenter, services, instances, differences }: Result): string {
-  if (services === 0)
+function textOf({ datacenter, services, instances, differences, accepted }: Result): string {
+  if (services === 0 && differences.length === 0)
     return `${datacenter}: ${pc.yellow("no service to compare")}. Check the names, and Consul's token\n`;
   const verdict =
-    differences.length === 0 ? pc.green("no difference") : pc.red(counted(differences.length, "difference"));
+    differences.length === 0
+      ? pc.green(accepted.length > 0 ? "only accepted differences" : "no difference")
+      : pc.red(counted(differences.length, "difference"));
   const line = `${datacenter}: ${verdict} in ${counted(services, "service")} with ${counted(instances, "passing instance")}\n`;
-  const rows = differences.map(({ service, node, id, field, consul, patina, reason }) => {
-    return [service, node, id, field, consul, patina, reason.slice(0, REASON_CHARS_MAX)];
-  });
-  const head = ["service", "node", "id", "differs", "consul", "patina", "likely reason"];
-  return rows.length === 0 ? line : line + renderTable(head, rows);
+  const isGeneral = ({ field }: { field: string }): boolean => field === "unsupported" || field === "hidden";
+  const ofInstances = differences
+    .filter((it) => !isGeneral(it))
+    .map(({ name, node, id, consul, patina, reason }) => [
+      name,
+      node,
+      id,
+      consul,
+      patina,
+      reason.slice(0, REASON_CHARS_MAX),
+    ]);
+  const general = differences.filter(isGeneral).map(({ name, reason }) => [name, reason]);
+  const parts = [
+    ofInstances.length > 0 &&
+      renderTable(["difference", "node", "id", "consul", "patina", "likely reason"], ofInstances),
+    general.length > 0 && renderTable(["difference", "reason"], general),
+    accepted.length > 0 && `accepted: ${printable([...new Set(accepted.map(({ name }) => name))].join(", "))}\n`,
+  ];
+  return line + parts.filter(Boolean).join("\n");
 }

@@ -101,7 +101,8 @@ function verdictOf(
     return ["unknown", `${app} runs in ${where}, but lookups from other regions do not find it.`];
   }
   const changes = disruptions.map(({ text }) => text);
-  if (changes.length > 0) return ["empty", `${app} has no ${why === "" ? "" : "known "}endpoints${because}: ${listed(changes, "; ")}.`];
+  if (changes.length > 0)
+    return ["empty", `${app} has no ${why === "" ? "" : "known "}endpoints${because}: ${listed(changes, "; ")}.`];
   if (verdict.result === "unknown" || why !== "") return ["unknown", `Patina cannot tell where ${app} runs${because}.`];
   if (accounts.some(({ machines }) => machines > 0))
     return ["empty", `${app} has machines, but none of them is an endpoint.`];

@@ -1,6 +1,6 @@
 /** `patina register`: keeps rows for this worker's containers and services, or for a Kubernetes cluster's pods, until it is stopped. */
 import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, messageOf } from "@patina/base";
+import { AppError, asAppError, messageOf, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { formatAddress, parseAddress, sourceOfCluster } from "@patina/endpoints";
 import { learnApi, useCaller } from "@patina/operator";
@@ -41,6 +41,9 @@ interface RegisterFlags {
 
 const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 const NAME_A_SOURCE = "Add --docker, --services DIR, --consul or --from-consul.";
+
+/** Ids, file names and errors come from other programs, and must not begin a new line in the log. */
+const say: Worker["say"] = (text, priority) => note(printable(text), priority);
 
 export function addRegister(program: Command): void {
   const ofWorker = [
@@ -146,7 +149,7 @@ async function register(flags: RegisterFlags): Promise<void> {
     self,
     isHostFixed: flags.address !== undefined,
     stateDir: flags.state ?? configDir(),
-    say: note,
+    say,
   };
   if (stop === undefined) return leave(worker);
   const sources = {
@@ -178,9 +181,9 @@ async function registerCluster(name: string, flags: RegisterFlags): Promise<void
   const stop = url === undefined ? undefined : stopAtSignals();
   const region = await askAgent(async () => identifyRegion(client, agents), stop);
   if (region === undefined) return;
-  const parts = { client, source, stateDir: flags.state ?? configDir(), say: note };
+  const parts = { client, source, stateDir: flags.state ?? configDir(), say };
   if (url === undefined || stop === undefined) return leaveCluster(parts);
-  note(`registering the pods of ${name} in ${region}. The rows stay when this command ends.`);
+  say(`registering the pods of ${name} in ${region}. The rows stay when this command ends.`);
   const place = { url, accountDir: flags.kubernetesAccount, namespace };
   await keepClusterRegistered(parts, place, stop.signal).finally(() => stop.abort());
 }
@@ -196,7 +199,7 @@ function agentsIn(list: string): string[] {
 
 /** A registrar waits for its agent until `stop`, and then gets undefined. `--leave` has no `stop`, and fails at once. */
 async function askAgent<T>(ask: () => Promise<T>, stop: AbortController | undefined): Promise<T | undefined> {
-  return stop === undefined ? ask() : waitForAgent(ask, note, stop.signal);
+  return stop === undefined ? ask() : waitForAgent(ask, say, stop.signal);
 }
 
 async function identifyRegion(client: PatinaClient, agents: readonly string[]): Promise<string> {

@@ -42,6 +42,7 @@ patina register --kubernetes east --namespace shop --agent https://iad-1.interna
 patina register --kubernetes east --leave --agent https://iad-1.internal:8080
 patina consul compare
 patina consul compare web db --region iad --datacenter dc1
+patina consul compare --accept query:db --accept NodeMeta:rack
 patina move m-1 --to fra-2
 patina move --settle
 patina query --region iad "SELECT * FROM machines LIMIT 5"

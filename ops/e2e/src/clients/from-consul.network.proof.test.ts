@@ -21,7 +21,7 @@ import {
   until,
 } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { Deploys, fileOn, startConsulOn, startNomadOn } from "../testing/consul-site.js";
+import { Deploys, fileOn, runUnusualJob, startConsulOn, startNomadOn } from "../testing/consul-site.js";
 import { WITHIN_MS } from "../testing/replicas.js";
 
 const PAGE = "integrate/from-consul";
@@ -63,9 +63,9 @@ class Move {
   }
 
   /** With the flags and the directory that the registrar's unit adds. */
-  register(host: Host, [, ...args]: readonly string[]): Service {
+  register(host: Host, [, ...args]: readonly string[], env: object = {}): Service {
     const command = [process.execPath, PATINA, ...args, "--agent", `unix:${host.socket}`] as const;
-    const registrar = host.startService("registrar", command, { STATE_DIRECTORY: host.dir });
+    const registrar = host.startService("registrar", command, { STATE_DIRECTORY: host.dir, ...env });
     this.registrars.set(host, registrar);
     return registrar;
   }
@@ -145,7 +145,12 @@ async function feedAndCompare(move: Move): Promise<string[]> {
   expect(stdout).toMatch(/planted +far .* the node is external/);
   expect(status).toBe(7);
   await put(iad, "catalog/deregister", { Node: "far" });
-  move.register(fra, feed);
+  // The operator's variable names another host's agent.
+  const misled = move.register(fra, feed, move.env);
+  await until("the registrar warns", () => misled.log().includes(`another host's Consul agent, at ${iad.ip}`));
+  expect((await move.operator(compare)).stdout).toMatch(/registrar:fra-1 .* another host's Consul agent/);
+  await misled.stop();
+  move.register(fra, feed, { CONSUL_HTTP_ADDR: `${fra.ip}:8500` });
   return compare;
 }
 
@@ -208,12 +213,15 @@ test(
 
     await move.switchHost(replaced, "--consul", deploys);
     const logged = must(nomads.get(replaced), "Nomad").log().length;
+    const stopUnusual = await runUnusualJob(replaced);
     await untilNewOn(replaced);
     await expectEqual(move.next("patina consul compare --consul-nodes"));
     const far = await outputOf(replaced.run(["consul", "catalog", "services", "-datacenter", "fra"]));
     expect(far).toContain("planted");
+    expect(move.registrars.get(replaced)?.log()).toContain("unusual is started");
     await deploys.untilNext();
     expect(nomads.get(replaced)?.log().slice(logged)).not.toMatch(/registrations different/);
+    await stopUnusual();
 
     await move.switchHost(replaced, "--from-consul", deploys);
     await untilNewOn(replaced);

@@ -8,6 +8,7 @@ import {
   type CommandResult,
   type Fleet,
   type Host,
+  manualBlocks,
   outputOf,
   PATINA,
   runCommand,
@@ -24,6 +25,7 @@ const SOON = { timeout: 30_000 };
 const MASTER = "a-master-token";
 const READ_ALL = 'service_prefix "" { policy = "read" }';
 const [WEB, DB] = ['web started 127.0.0.21:80 ["v1","patina.weight=3"] {"a":"b"}', "db/1 started 127.0.0.22:81"];
+const RACK = ["--accept", "NodeMeta:rack"];
 const FAILING_DB = 'db/1 stopped 127.0.0.22:81 ["patina.failing"]';
 
 let fleet: Fleet;
@@ -48,14 +50,19 @@ async function giveToken(): Promise<string> {
 }
 
 function register(...flags: readonly string[]): Service {
-  const command = [process.execPath, PATINA, "register", "--agent", `unix:${worker.socket}`, "--state", dir] as const;
-  return worker.startService("registrar", [...command, ...flags], {
+  return registerAt(worker, flags);
+}
+
+function registerAt(host: Host, flags: readonly string[], env: object = {}): Service {
+  const command = [process.execPath, PATINA, "register", "--agent", `unix:${host.socket}`, "--state", dir] as const;
+  return host.startService("registrar", [...command, ...flags], {
     CONSUL_HTTP_ADDR: `https://127.0.0.1:${port + 1}`,
     CONSUL_HTTP_TOKEN_FILE: join(dir, "token"),
     CONSUL_CACERT: join(dir, "consul-agent-ca.pem"),
     CONSUL_TLS_SERVER_NAME: "server.iad.consul",
     CONSUL_CLIENT_CERT: join(dir, "iad-server-consul-0.pem"),
     CONSUL_CLIENT_KEY: join(dir, "iad-server-consul-0-key.pem"),
+    ...env,
   });
 }
 
@@ -82,6 +89,16 @@ async function compare(args: readonly string[], env: object = {}): Promise<Comma
   return runPatina(["consul", "compare", ...args], { ...fleet.env, ...ofConsul, ...env });
 }
 
+/** By name, the reasons of all differences except the sidecar of `web`. */
+async function differences(args: readonly string[] = [], env: object = {}): Promise<Record<string, string>> {
+  const { status, stdout, stderr } = await compare([...args, "--accept", "Kind:*", "--within", "0", "-o", "json"], env);
+  expect(stdout, stderr).not.toBe("");
+  const { datacenters } = JSON.parse(stdout) as { datacenters: { differences: { name: string; reason: string }[] }[] };
+  const all = datacenters.flatMap((it) => it.differences);
+  expect(status).toBe(all.length > 0 ? 7 : 0);
+  return Object.fromEntries(all.map(({ name, reason }) => [name, reason]));
+}
+
 beforeAll(async () => {
   if (missingPrograms(["consul"]).length > 0) return;
   fleet = await startQuietFleet({ global: 1, iad: 2, fra: 1 }, { "consul.anonymous": "read" });
@@ -94,6 +111,7 @@ beforeAll(async () => {
     ...{ data_dir: join(dir, "data"), bind_addr: "127.0.0.1", disable_update_check: true, enable_script_checks: true },
     ports: { http: port, https: port + 1, server: port + 2, serf_lan: port + 3, serf_wan: -1, dns: -1 },
     acl: { enabled: true, default_policy: "deny", tokens: { master: MASTER, agent: MASTER } },
+    node_meta: { rack: "a", region: "iad" },
     performance: { raft_multiplier: 1 },
     verify_incoming_https: true,
     ca_file: join(dir, "consul-agent-ca.pem"),
@@ -141,8 +159,11 @@ test("a service whose id no path can name loses its row, and its namesake keeps 
   await reloadWith([
     { id: "http://a", name: "web", ...place },
     { id: "..", name: "dots", ...place },
+    { id: "!\nb", name: "lines", ...place },
   ]);
   await expectRows(WEB, "http://a started 127.0.0.23:1", DB, ".. started 127.0.0.23:1");
+  // A newline must not begin a line in the log.
+  await expect.poll(() => registrar.log(), SOON).toContain("service !\\nb is left out");
   await reloadWith([]);
   await expectRows(WEB, DB);
 });
@@ -170,7 +191,8 @@ test("services in a crash loop hold up no neighbour, also during a reload", need
     // Consul's answers set the pace, so that some service has returned at every look.
     while (isLooping) {
       await admin("agent/service/register", { ID: `loop-${at}`, Name: "loop", Check: { TTL: "1h" } });
-      await admin(`agent/service/deregister/loop-${at}`);
+      // During its reload, Consul does not know the service for a moment.
+      await until("the service has left", async () => succeeds(admin(`agent/service/deregister/loop-${at}`)));
     }
   });
   try {
@@ -213,9 +235,9 @@ test("an idle host writes nothing, although a check's output changes", needs("co
 });
 
 test("the comparison's status tells equal from different, empty, refused and down", needs("consul"), async () => {
-  expect(await compare([])).toMatchObject({
+  expect(await compare(["--accept", "Kind:*", ...RACK])).toMatchObject({
     status: 0,
-    stdout: expect.stringContaining("no difference in 2") as string,
+    stdout: expect.stringContaining("only accepted differences in 2") as string,
   });
   await worker.client.transact([
     "INSERT INTO machines (id, app, state, address) VALUES ('x', 'web', 'started', '10.0.0.1:1')",
@@ -223,12 +245,12 @@ test("the comparison's status tells equal from different, empty, refused and dow
   const onlyWeb = await admin("acl/policy", { Name: "web", Rules: 'service "web" { policy = "read" }' });
   const { SecretID } = await admin("acl/token", { Policies: [{ ID: onlyWeb["ID"] }] });
   const [planted, ...others] = await Promise.all([
-    compare(["web", "--within", "0", "-o", "json"]),
+    compare(["web", ...RACK, "--within", "0", "-o", "json"]),
     compare(["typo"]),
     compare([], { CONSUL_HTTP_TOKEN: "unknown" }),
     compare([], { CONSUL_HTTP_ADDR: `unix://${dir}/none.sock` }),
     compare(["--region", "fra"]),
-    compare(["db", "typo"]),
+    compare(["db", "typo", ...RACK]),
     compare([], { CONSUL_HTTP_TOKEN: SecretID }),
   ]);
   expect([planted, ...others].map(({ status }) => status)).toEqual([7, 3, 1, 4, 2, 3, 1]);
@@ -236,6 +258,71 @@ test("the comparison's status tells equal from different, empty, refused and dow
     datacenters: [{ region: "iad", differences: [{ service: "web", id: "x", consul: "absent", patina: "passing" }] }],
   });
   await worker.client.transact(["DELETE FROM machines WHERE id = 'x'"]);
+});
+
+test(
+  "the comparison fails for what Patina cannot carry, until each difference is accepted",
+  needs("consul"),
+  async () => {
+    const tagged_addresses = { grpc: { address: "127.0.0.23", port: 2 } };
+    const shop = { name: "shop", address: "127.0.0.23", port: 1, token: MASTER };
+    await expectLogged(/is ignored/, async () =>
+      reloadWith([{ ...shop, tagged_addresses, enable_tag_override: true }]),
+    );
+    const queries = [
+      await admin("query", { Name: "db", Service: { Service: "db", Tags: ["primary"] } }, "POST"),
+      await admin(
+        "query",
+        { Name: "geo-", Template: { Type: "name_prefix_match" }, Service: { Service: `\${name.suffix}` } },
+        "POST",
+      ),
+    ];
+    const names = ["EnableTagOverride:shop", "NodeMeta:rack", "TaggedAddresses:shop:grpc", "query:db", "query:geo-"];
+    await expect.poll(async () => Object.keys(await differences()).sort(), SOON).toEqual(names);
+    expect(
+      registrar
+        .log()
+        .match(/"\S+(?=" is ignored)/g)
+        ?.sort(),
+    ).toEqual(['"EnableTagOverride', '"TaggedAddresses.grpc']);
+    expect(await compare([...names, "Kind:web-sidecar-proxy", "typo"].flatMap((it) => ["--accept", it]))).toMatchObject(
+      {
+        status: 0,
+        stdout: expect.stringMatching(/only accepted differences.*\naccepted: .*query:db/) as string,
+        stderr: "--accept typo matches no difference\n",
+      },
+    );
+    const narrow = await admin("acl/policy", {
+      Name: "one-node",
+      Rules: `${READ_ALL} node "iad-1" { policy = "read" }`,
+    });
+    const { SecretID } = await admin("acl/token", { Policies: [{ ID: narrow["ID"] }] });
+    const found = async (): Promise<string[]> =>
+      Object.keys(await differences(["web"], { CONSUL_HTTP_TOKEN: SecretID }));
+    expect(await found()).toEqual(["NodeMeta:rack", "hidden:nodes", "hidden:queries"]);
+    const Rules = manualBlocks("integrate/from-consul#2. Compare both catalogs", "hcl")[0];
+    await admin(`acl/policy/${narrow["ID"]}`, { Name: "as-in-the-guide", Rules });
+    expect(await found()).toEqual(["NodeMeta:rack", "query:geo-"]);
+    for (const { ID } of queries) await admin(`query/${ID}`, {}, "DELETE");
+    await reloadWith([]);
+    await expectRows(WEB, DB);
+  },
+);
+
+test("a registrar without a token, or with another node's Consul, fails the comparison", needs("consul"), async () => {
+  const [other, file] = [fleet.host("iad-2"), join(dir, "other-token")];
+  writeFileSync(file, "");
+  const second = registerAt(other, ["--from-consul"], { CONSUL_HTTP_TOKEN_FILE: file });
+  const ofToken = expect.stringContaining("token is missing or may not read all services") as string;
+  await expect.poll(() => second.log(), SOON).toEqual(ofToken);
+  await expect.poll(async () => differences(RACK), SOON).toEqual({ "registrar:iad-2": ofToken });
+  await expect.poll(async () => (await fleet.patina("status")).stdout, SOON).toEqual(ofToken);
+  writeFileSync(file, MASTER);
+  const ofNode = expect.stringContaining("Consul has this id on iad-1") as string;
+  await expect.poll(async () => differences(RACK), SOON).toEqual({ "passing:db": ofNode, "passing:web": ofNode });
+  await second.stop();
+  expect(await registerAt(other, ["--leave"]).ended()).toBe(0);
+  await expectRows(WEB, DB);
 });
 
 test(

@@ -93,8 +93,6 @@ function jobOf(version: number): string {
           name = "web"
           port = "http"
           tags = ["v${version}", "patina.weight=1"]
-          enable_tag_override = true
-          tagged_addresses { public = "192.0.2.1" }
           check {
             type = "http"
             path = "/"
@@ -105,6 +103,32 @@ function jobOf(version: number): string {
       }
     }`;
   return `job "web" {\n datacenters = ["iad", "fra"]\n${group("iad", 2)}\n${group("fra", 1)}\n}`;
+}
+
+/** Runs a job on `host` whose service has fields that Patina's catalog cannot carry. The returned function stops it. */
+export async function runUnusualJob(host: Host): Promise<() => Promise<unknown>> {
+  const job = `job "unusual" {
+    datacenters = ["${host.cluster}"]
+    constraint {
+      attribute = "\${node.unique.name}"
+      value = "${host.name}"
+    }
+    task "unusual" {
+      driver = "raw_exec"
+      config {
+        command = "/bin/sleep"
+        args = ["600"]
+      }
+      logs { disabled = true }
+      service {
+        name = "unusual"
+        enable_tag_override = true
+        tagged_addresses { public = "192.0.2.1" }
+      }
+    }
+  }`;
+  await outputOf(host.run(["nomad", "job", "run", "-detach", fileOn(host, "unusual.nomad", job)], NO_UPDATES));
+  return async () => outputOf(host.run(["nomad", "job", "stop", "-detach", "unusual"], NO_UPDATES));
 }
 
 /** Deploys one version of the app `web` after the other. */

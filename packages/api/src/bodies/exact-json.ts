@@ -68,16 +68,18 @@ export function stringifyExactly(value: unknown): string {
   return text.replaceAll(MARKED_IN_JSON, "$1");
 }
 
-function assertShallow(text: string, lists?: ListLimit): void {
+/** Throws `bad-request` for a text that would take too much memory to parse. */
+export function assertShallow(text: string, lists?: ListLimit, valuesMax = Infinity): void {
   /** The names of the open object at each depth. */
   const names: number[] = [];
   /** The items of the open list at each depth. An object has no limit here, and never gets above zero. */
   const items: number[] = [];
-  for (let at = 0, depth = 0, parts = 0; at < text.length; at++) {
+  for (let at = 0, depth = 0, parts = 0, values = 1; at < text.length; at++) {
     const character = text[at];
     if (character === '"') at = endOfString(text, at) - 1;
     else if (character === ":" && (names[depth] = (names[depth] ?? 0) + 1) > NAMES_MAX)
       throw tooManyParts("names in one object", NAMES_MAX);
+    else if (character === "," && ++values > valuesMax) throw tooManyParts("values", valuesMax);
     else if (character === "," && lists?.appliesAt(depth) === true) {
       if ((items[depth] = (items[depth] ?? 0) + 1) > lists.itemsMax) throw lists.refusal();
     } else if (character === "]" || character === "}") depth--;

@@ -3,30 +3,23 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { defaultPort } from "@patina/consul-protocol";
 import { API } from "@patina/contract";
-import { formatAddress, isIpv4, isIpv6, isReservedTag, parseAddress } from "@patina/endpoints";
+import { formatAddress, isIpv4, isIpv6, isReservedTag, parseAddress, reportIn } from "@patina/endpoints";
 import { lastingFindings, mapLimited } from "@patina/operator";
 import { addressesOfName } from "@patina/system";
 import { z } from "zod";
-import { isPlain, listedCheck, listedService } from "../follow/agent-state.js";
-import { type ConsulApi, healthOfName, TOKEN_HINT } from "../follow/consul-api.js";
-import { type Difference, differencesOf, type Instance } from "./differences.js";
+import { isPlain } from "../follow/agent-state.js";
+import { ANY_NAME, type ConsulApi, TOKEN_HINT } from "../follow/consul-api.js";
+import { Datacenter } from "./datacenter.js";
+import { type Difference, differencesOf, type Instance, isNamedBy } from "./differences.js";
+import { blindRegistrar, type Entry, entryShape, nodeShape, uncarriedFields } from "./unsupported.js";
 
 /** Consul's agent takes 200 connections from one address, and other programs need some. */
 const READS_AT_ONCE_MAX = 8;
-/** Only a rule for all services covers this name. */
-const ANY_SERVICE = "~any";
+const REPORTS = "SELECT worker, report FROM _patina_rows__patina_registrars WHERE source = 'consul' AND NOT lapsed";
 
 const namesShape = z.record(z.string(), z.unknown());
-const nodeShape = z.object({ Node: z.string(), Address: z.string() });
-const entriesShape = z.array(
-  z.object({
-    Node: nodeShape,
-    Service: listedService,
-    Checks: z.array(listedCheck),
-  }),
-);
-type Entry = z.output<typeof entriesShape>[number];
-type Read = <T>(path: string, shape: z.ZodType<T>) => Promise<T>;
+const entriesShape = z.array(entryShape);
+type Read = Datacenter["read"];
 
 export interface Pair {
   readonly consul: ConsulApi;
@@ -35,6 +28,8 @@ export interface Pair {
   readonly region: PatinaClient | undefined;
   /** Leaves out Patina's machines on hosts that Consul does not know. */
   readonly isOfConsulNodes: boolean;
+  /** Patterns for the names of differences that do not count. */
+  readonly accept: readonly string[];
 }
 
 export interface Compared {
@@ -42,9 +37,12 @@ export interface Compared {
   readonly services: number;
   readonly instances: number;
   readonly differences: readonly Difference[];
+  readonly accepted: readonly Difference[];
   /** The services that were asked for, and that neither side has. */
   readonly unknown: readonly string[];
 }
+
+type Look = Omit<Compared, "accepted"> & { readonly uncarried: readonly Difference[] };
 
 export async function datacentersOf(consul: ConsulApi): Promise<string[]> {
   return consul.read("/v1/catalog/datacenters", z.array(z.string()));
@@ -52,21 +50,24 @@ export async function datacentersOf(consul: ConsulApi): Promise<string[]> {
 
 /** Consul silently leaves out what a token may not read, and Patina lacks the same if its registrars have that token. Throws `consul-refused`. */
 export async function assertMayRead(consul: ConsulApi, only: readonly string[]): Promise<void> {
-  for (const name of only.length === 0 ? [ANY_SERVICE] : only) {
-    if ((await consul.ask(healthOfName(name))).status !== 403) continue;
+  for (const name of only.length === 0 ? [ANY_NAME] : only) {
+    if (await consul.mayRead(name)) continue;
     const what = only.length === 0 ? "all services" : `the service ${name}`;
     throw new AppError("consul-refused", `Consul's token may not read ${what}`, { hint: TOKEN_HINT });
   }
 }
 
-/** Without `only`, all services. Returns the differences that have lasted for `withinMs`. */
+/** Without `only`, all services. A difference between instances counts once it has lasted for `withinMs`. */
 export async function compareCatalogs(pair: Pair, only: readonly string[], withinMs: number): Promise<Compared> {
-  let wanted = only.length === 0 ? undefined : new Set(only.map((name) => name.toLowerCase()));
+  const named = only.length === 0 ? undefined : new Set(only.map((name) => name.toLowerCase()));
+  const datacenter = new Datacenter(pair.consul, pair.datacenter);
+  const isAccepted = (it: Difference): boolean => pair.accept.some((pattern) => isNamedBy(pattern, it));
+  let wanted = named;
   const keyOf = ({ service, node, id, field }: Difference): string => JSON.stringify([service, node, id, field]);
-  return lastingFindings<Compared>(
+  const { uncarried, ...found } = await lastingFindings<Look>(
     {
       look: async () => {
-        const compared = await look(pair, wanted);
+        const compared = await look(pair, datacenter.read, wanted);
         wanted = new Set(compared.differences.map(({ service }) => service));
         return compared;
       },
@@ -78,17 +79,25 @@ export async function compareCatalogs(pair: Pair, only: readonly string[], withi
     },
     withinMs,
   );
+  const reports = (await pair.region?.query(REPORTS))?.rows ?? [];
+  const all = [
+    ...found.differences,
+    ...uncarried,
+    ...(await datacenter.unsupported(named)),
+    ...reports.flatMap(([worker, report]) => blindRegistrar(String(worker), reportIn(String(report)).problems)),
+  ];
+  return { ...found, differences: all.filter((it) => !isAccepted(it)), accepted: all.filter(isAccepted) };
 }
 
-async function look(pair: Pair, wanted: ReadonlySet<string> | undefined): Promise<Compared> {
-  const { consul, datacenter, region } = pair;
-  const atConsul: Read = async (path, shape) => consul.read(`${path}?dc=${encodeURIComponent(datacenter)}`, shape);
-  const [theirs, all, workers] = await Promise.all([
+async function look(pair: Pair, atConsul: Read, wanted: ReadonlySet<string> | undefined): Promise<Look> {
+  const { region } = pair;
+  const [listed, all, workers] = await Promise.all([
     entriesAt(atConsul, wanted),
     region === undefined ? [] : entriesAt(readerOf(region), wanted),
     region?.call(API.listWorkers, { query: { details: true } }),
   ]);
-  const nodes = pair.isOfConsulNodes ? await atConsul("/v1/catalog/nodes", z.array(nodeShape)) : undefined;
+  const theirs = listed.filter(({ Service }) => isPlain(Service));
+  const nodes = pair.isOfConsulNodes ? await atConsul("/v1/catalog/nodes", z.array(nodeShape), "nodes") : undefined;
   const known = new Set(nodes?.flatMap(namesOf));
   const ours = all.filter(({ Node }) => nodes === undefined || namesOf(Node).some((name) => known.has(name)));
   const ips = await ipsOfNames(ours, new Set(theirs.map(hostOf)));
@@ -100,6 +109,7 @@ async function look(pair: Pair, wanted: ReadonlySet<string> | undefined): Promis
     unknown: [...(wanted ?? [])].filter((name) => !services.has(name)),
     instances: inConsul.filter(({ failure }) => failure === undefined).length,
     differences: differencesOf(inConsul, inPatina, workers && (workers.details ?? [])),
+    uncarried: uncarriedFields(listed, workers?.region),
   };
 }
 
@@ -112,13 +122,15 @@ function readerOf(client: PatinaClient): Read {
 }
 
 async function entriesAt(read: Read, wanted: ReadonlySet<string> | undefined): Promise<Entry[]> {
-  const names = Object.keys(await read("/v1/catalog/services", namesShape));
+  const names = Object.keys(
+    await read("/v1/catalog/services", namesShape, wanted === undefined ? "services" : undefined),
+  );
   const lists = await mapLimited(
-    names.filter((name) => wanted?.has(name.toLowerCase()) ?? true),
+    names.filter((name) => name !== "consul" && (wanted?.has(name.toLowerCase()) ?? true)),
     // Consul also answers with the other spellings of a name.
     async (name) =>
-      (await read(`/v1/health/service/${encodeURIComponent(name)}`, entriesShape)).filter(
-        ({ Service }) => Service.Service === name && isPlain(Service),
+      (await read(`/v1/health/service/${encodeURIComponent(name)}`, entriesShape, "nodes")).filter(
+        ({ Service }) => Service.Service === name,
       ),
     READS_AT_ONCE_MAX,
   );

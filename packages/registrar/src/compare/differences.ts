@@ -17,10 +17,13 @@ export interface Instance {
 }
 
 export interface Difference {
+  /** `KIND:SUBJECT`, by which an operator accepts it. */
+  readonly name: string;
+  /** These three are empty where they do not apply. */
   readonly service: string;
   readonly node: string;
   readonly id: string;
-  readonly field: "passing" | "name" | "address" | "tags" | "weight";
+  readonly field: "passing" | "name" | "address" | "tags" | "weight" | "unsupported" | "hidden";
   readonly consul: string;
   readonly patina: string;
   readonly reason: string;
@@ -58,11 +61,23 @@ export function differencesOf(
     if (ours !== undefined) return between(theirs, ours);
     return isUsed(theirs) ? differing(theirs, "passing", [statusOf(theirs), "absent"], whyAbsent(theirs, workers)) : [];
   });
-  const why = "its row does not come from Consul, or Consul's token may not read its service or node";
+  const nodes = new Map(consul.map(({ service, id, node }) => [`${service} ${id}`, node]));
   const ofPatina = [...unpaired].flatMap((it) =>
-    isUsed(it) ? differing(it, "passing", ["absent", statusOf(it)], it.failure?.text ?? why) : [],
+    isUsed(it)
+      ? differing(
+          it,
+          "passing",
+          ["absent", statusOf(it)],
+          it.failure?.text ?? whyExtra(nodes.get(`${it.service} ${it.id}`)),
+        )
+      : [],
   );
   return [...ofConsul, ...ofPatina, ...otherSpellings(patina.filter(isUsed))];
+}
+
+/** A final `*` in the pattern stands for any text. */
+export function isNamedBy(pattern: string, { name }: Pick<Difference, "name">): boolean {
+  return pattern.endsWith("*") ? name.startsWith(pattern.slice(0, -1)) : name === pattern;
 }
 
 function statusOf({ failure }: Instance): string {
@@ -105,7 +120,14 @@ function differing(
   [consul, patina]: readonly [string, string],
   reason: string,
 ): Difference[] {
-  return consul === patina ? [] : [{ service, node, id, field, consul, patina, reason }];
+  return consul === patina ? [] : [{ name: `${field}:${service}`, service, node, id, field, consul, patina, reason }];
+}
+
+/** `node` is where Consul has an instance with the same id. */
+function whyExtra(node: string | undefined): string {
+  return node === undefined
+    ? "its row does not come from Consul, or Consul's token may not read its service or node"
+    : `Consul has this id on ${node}: check that its registrar follows the Consul agent of its own host`;
 }
 
 function whyAbsent({ node }: Instance, workers: readonly Worker[] | undefined): string {

@@ -1,12 +1,13 @@
 /** Turns the services and checks of Consul's agent into a listing. */
 import { isDeepStrictEqual } from "node:util";
-import { messageOf } from "@patina/base";
-import { readService } from "@patina/consul-protocol";
+import { messageOf, quoted } from "@patina/base";
+import { defaultPort, readService } from "@patina/consul-protocol";
 import { z } from "zod";
 import type { Found, Listing } from "../listing.js";
+import { uncarriedIn } from "./uncarried.js";
 
-/** The other fields have no meaning for a row, and would only be reported. */
-export const listedService = z.object({
+/** It keeps the other fields, so that they can be reported. */
+export const listedService = z.looseObject({
   ID: z.string(),
   Service: z.string(),
   Kind: z.string().default(""),
@@ -19,6 +20,7 @@ export const listedService = z.object({
 });
 
 export const listedCheck = z.object({
+  Node: z.string().optional(),
   CheckID: z.string(),
   ServiceID: z.string().default(""),
   Name: z.string().default(""),
@@ -57,7 +59,8 @@ export function entriesOf(services: readonly ListedService[], checks: readonly L
   return new Map(services.filter(isPlain).map((it) => [it.ID, entryOf(it, checksOf(it.ID))]));
 }
 
-function entryOf({ Service: Name, ...fields }: ListedService, checks: readonly ListedCheck[]): Entry {
+function entryOf(listed: ListedService, checks: readonly ListedCheck[]): Entry {
+  const { ID, Service: Name, Address, Port, Ports, Tags, Meta, Weights } = listed;
   const maintenance = checks.find(({ CheckID }) => MAINTENANCE.test(CheckID))?.Notes;
   const results = checks
     .filter(({ CheckID, Status }) => Status !== "passing" && !MAINTENANCE.test(CheckID))
@@ -67,11 +70,15 @@ function entryOf({ Service: Name, ...fields }: ListedService, checks: readonly L
       output: withoutSecrets(Output),
     }));
   try {
-    const { service, unfollowed } = readService({ Name, ...fields }, "request");
-    const problems = unfollowed.map((text) => `service ${fields.ID}: ${text}`);
+    const carried = { ID, Name, Address, Port: Port || defaultPort(Ports), Tags, Meta, Weights };
+    const { service, unfollowed } = readService(carried, "request");
+    const ignored = uncarriedIn("service", listed).map(
+      ({ field, key, why }) => `${quoted(key === undefined ? field : `${field}.${key}`)} is ignored: ${why}`,
+    );
+    const problems = [...unfollowed, ...ignored].map((text) => `service ${ID}: ${text}`);
     return { service: { ...service, results }, problems, ...(maintenance !== undefined && { maintenance }) };
   } catch (thrown) {
-    return { problems: [`service ${fields.ID} is left out: ${messageOf(thrown)}`] };
+    return { problems: [`service ${ID} is left out: ${messageOf(thrown)}`] };
   }
 }
 

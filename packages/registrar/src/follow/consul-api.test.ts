@@ -1,12 +1,16 @@
 /** Consul's variables mean what they mean to Consul's commands. */
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer } from "node:http";
+import { createServer as createSecureServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { expect, onTestFinished, test } from "vitest";
+import { needs } from "@patina/base/testing";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
 import { ConsulApi, fitsPath } from "./consul-api.js";
 
 function newDir(): string {
@@ -43,8 +47,38 @@ test("CONSUL_CAPATH may hold directories, and must exist", async () => {
   await expect(ask(join(dir, "none"))).rejects.toMatchObject({ code: "config-invalid" });
 });
 
-test("no path names an id that Consul would tidy", () => {
-  expect(["a/b", "a/", "a..b", ".a", "http://a", "/a", ".", "a/..", "a/./b"].filter(fitsPath).join()).toBe(
-    "a/b,a/,a..b,.a",
-  );
+test("an intermediate CA is trusted without its root, and its sibling is not", needs("openssl"), async () => {
+  const dir = newDir();
+  for (const [name, issuer] of [["root"], ["issuing", "root"], ["sibling", "root"], ["localhost", "issuing"]]) {
+    const signed = issuer === undefined ? "" : ` -CA ${issuer} -CAkey ${issuer}.key`;
+    const words = `req -x509 -newkey ed25519 -nodes -subj /CN=${name} -out ${name} -keyout ${name}.key${signed}`;
+    execFileSync("openssl", words.split(" "), { cwd: dir, stdio: "pipe" });
+  }
+  const [cert, key] = [join(dir, "localhost"), join(dir, "localhost.key")];
+  const server = createSecureServer({ cert: readFileSync(cert), key: readFileSync(key) }, (_, it) => it.end("ok"));
+  onTestFinished(() => void server.close());
+  await once(server.listen(join(dir, "sock")), "listening");
+  const ask = async (env: object): Promise<string> =>
+    (await new ConsulApi({ CONSUL_HTTP_ADDR: `unix://${dir}/sock`, CONSUL_HTTP_SSL: "1", ...env }).ask("/")).body;
+  expect(await ask({ CONSUL_CACERT: join(dir, "issuing") })).toBe("ok");
+  await expect(ask({ CONSUL_CACERT: join(dir, "sibling") })).rejects.toThrow("certificate");
+  await expect(ask({})).rejects.toThrow("certificate");
+  vi.stubEnv("SSL_CERT_FILE", join(dir, "issuing"));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await ask({ CONSUL_CLIENT_CERT: cert, CONSUL_CLIENT_KEY: key })).toBe("ok");
+});
+
+test.each([
+  ["{},", "lists and objects"],
+  ["[", "levels deep"],
+  ["0,", "values"],
+])("an answer with millions of %s is refused before it is parsed", (piece, limit) => {
+  const reply = { status: 200, body: `[${piece.repeat(3e6)}`, isFiltered: false, remoteIp: undefined };
+  expect(() => new ConsulApi({}).documentIn(reply, z.unknown())).toThrow(limit);
+});
+
+test("no path names an id that Consul would tidy or refuse", () => {
+  expect(
+    ["a/b", "a/", "a..b", ".a", "http://a", "/a", ".", "a/..", "a/./b", "a\nb", "ä b"].filter(fitsPath).join(),
+  ).toBe("a/b,a/,a..b,.a,ä b");
 });

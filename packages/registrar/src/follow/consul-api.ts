@@ -1,12 +1,14 @@
-/** Reads from a real Consul, which it finds by Consul's usual variables. It sends only GET requests. */
+/** Reads from a real Consul, which it finds by Consul's usual variables. No request changes anything there. */
 import { once } from "node:events";
 import { readdirSync, statSync } from "node:fs";
-import { get, type IncomingMessage } from "node:http";
-import { Agent, get as getSecurely } from "node:https";
+import { type IncomingMessage, request } from "node:http";
+import { Agent, request as requestSecurely } from "node:https";
+import type { Socket } from "node:net";
 import { join } from "node:path";
+import { assertShallow } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
-import { hostAuthorities, readTextFile } from "@patina/system";
-import type { z } from "zod";
+import { hostCertificates, interfaceAddresses, isLoopback, readTextFile } from "@patina/system";
+import { z } from "zod";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -15,18 +17,23 @@ const USUAL_ADDRESS = "127.0.0.1:8500";
 const ANSWER_WITHIN_MS = 5000;
 /** A longer answer fails the request. */
 const ANSWER_CHARS_MAX = 64 << 20;
+/** Of all lists and objects in an answer together. An instance with two checks has about a hundred. */
+const ANSWER_VALUES_MAX = 2_500_000;
 /** Of Consul's own words in an error. */
 const REASON_CHARS_MAX = 200;
 const HINT = "Check CONSUL_HTTP_ADDR, and for TLS CONSUL_HTTP_SSL and CONSUL_CACERT.";
 const FILE_HINT = "Correct the variable CONSUL_* that names it.";
 export const TOKEN_HINT = "Set CONSUL_HTTP_TOKEN or CONSUL_HTTP_TOKEN_FILE to a token that may read all services.";
 
+/** Only an ACL rule for all names covers this one. */
+export const ANY_NAME = "~any";
+
 /** Consul gives a service's health with these: passing, warning and critical. */
 export const HEALTH_STATUSES = [200, 429, 503];
 
-/** Consul tidies a path before it reads it, even an encoded one. So none can name the id `http://a` or `..`. */
+/** Consul tidies a path before it reads it, even an encoded one, and refuses unprintable characters. So no path can name the id `http://a` or `..`. */
 export function fitsPath(name: string): boolean {
-  return !/(^|\/)(\/|\.\.?(\/|$))/.test(name);
+  return !/(^|\/)(\/|\.\.?(\/|$))|(?! )[\p{C}\p{Z}]/u.test(name);
 }
 
 /** Unlike any list, this path gets status 403 for a token that may not read the name. */
@@ -34,9 +41,13 @@ export function healthOfName(name: string): string {
   return `/v1/agent/health/service/name/${encodeURIComponent(name)}`;
 }
 
-interface Reply {
+export interface Reply {
   readonly status: number;
   readonly body: string;
+  /** Consul says that its ACLs have hidden some results. Older versions never say so. */
+  readonly isFiltered: boolean;
+  /** Consul's address, unless it belongs to this host. */
+  readonly remoteIp: string | undefined;
 }
 
 export class ConsulApi {
@@ -66,18 +77,29 @@ export class ConsulApi {
     return this.documentIn(await this.ask(path), shape);
   }
 
-  /** Throws like `read`, but for no status. */
-  async ask(path: string): Promise<Reply> {
+  /** Throws like `read`. */
+  async mayRead(service: string): Promise<boolean> {
+    return (await this.ask(healthOfName(service))).status !== 403;
+  }
+
+  /** A `question` is sent as the body of a POST request. Throws like `read`, but for no status. */
+  async ask(path: string, question?: object): Promise<Reply> {
     const { url, socketPath } = this.#place;
     const agent = url.startsWith("https:") ? this.#agent() : undefined;
     const options = { socketPath, agent, headers: this.#headers(), signal: AbortSignal.timeout(ANSWER_WITHIN_MS) };
     try {
-      const request = (agent === undefined ? get : getSecurely)(url + path, options).on("error", () => undefined);
-      const [response] = (await once(request, "response")) as [IncomingMessage];
+      const sent = (agent === undefined ? request : requestSecurely)(url + path, {
+        ...options,
+        method: question ? "POST" : "GET",
+      });
+      sent.on("error", () => undefined).end(JSON.stringify(question));
+      const [response] = (await once(sent, "response")) as [IncomingMessage];
+      const isFiltered = response.headers["x-consul-results-filtered-by-acls"] === "true";
+      const remoteIp = remoteIpOf(response.socket);
       let body = "";
       for await (const piece of response.setEncoding("utf8"))
         if ((body += String(piece)).length > ANSWER_CHARS_MAX) throw new Error("its answer is too long");
-      return { status: response.statusCode ?? 0, body };
+      return { status: response.statusCode ?? 0, body, isFiltered, remoteIp };
     } catch (thrown) {
       const first: unknown = thrown instanceof AggregateError ? thrown.errors[0] : thrown;
       throw this.#unreachable(options.signal.aborted ? `no answer within ${ANSWER_WITHIN_MS} ms` : messageOf(first));
@@ -91,10 +113,14 @@ export class ConsulApi {
       throw new AppError("consul-refused", `Consul refuses the token: ${said}`, { hint: TOKEN_HINT });
     if (!statuses.includes(status)) throw this.#unreachable(said);
     try {
-      return shape.parse(JSON.parse(body));
-    } catch {
-      throw this.#unreachable("its answer is not Consul's");
+      assertShallow(body, undefined, ANSWER_VALUES_MAX);
+      const document: unknown = JSON.parse(body);
+      // Unlike `parse`, `validate` does not collect an error for each wrong value.
+      if (z.validate(shape, document)) return shape.parse(document);
+    } catch (thrown) {
+      if (thrown instanceof AppError) throw this.#unreachable(thrown.message);
     }
+    throw this.#unreachable("its answer is not Consul's");
   }
 
   #unreachable(why: string): AppError {
@@ -120,7 +146,9 @@ export class ConsulApi {
     if (this.#secure?.settings === settings) return this.#secure.agent;
     this.#secure?.agent.destroy();
     const agent = new Agent({
-      ...(ca === undefined && files.cert === undefined ? { secureContext: hostAuthorities() } : files),
+      ...files,
+      ca: ca ?? hostCertificates(),
+      allowPartialTrustChain: true, // Go trusts every certificate in the file, even without its root.
       ...(servername && { servername }),
       rejectUnauthorized: !/^(0|f|false)$/i.test(verify),
       keepAlive: true,
@@ -133,6 +161,12 @@ export class ConsulApi {
     const path = this.#env[variable];
     return path ? textOf(path) : undefined;
   }
+}
+
+function remoteIpOf({ remoteAddress: ip, localAddress }: Socket): string | undefined {
+  return ip === undefined || ip === localAddress || isLoopback(ip) || interfaceAddresses().includes(ip)
+    ? undefined
+    : ip;
 }
 
 function textOf(path: string): string {

@@ -13,7 +13,8 @@ import {
   listedService,
   listingOf,
 } from "./agent-state.js";
-import { type ConsulApi, fitsPath, HEALTH_STATUSES, healthOfName, TOKEN_HINT } from "./consul-api.js";
+import { blindSpotsOf, type FollowingWorker, type Sight } from "./blind-spots.js";
+import { ANY_NAME, type ConsulApi, fitsPath, HEALTH_STATUSES, healthOfName, TOKEN_HINT } from "./consul-api.js";
 import { type Look, SteadyView } from "./reloading.js";
 
 /** The agent's lists have no blocking queries. */
@@ -36,7 +37,9 @@ export type Names = ReadonlyMap<string, string>;
 export class FollowedConsul implements Source {
   readonly #api: ConsulApi;
   readonly #stored: () => Promise<Names>;
+  readonly #worker: FollowingWorker;
   readonly #view = new SteadyView();
+  #sight: Sight = { isFiltered: false, remoteIp: undefined, node: undefined };
   #known: Entries = new Map();
   /** Of the last look. They become known if the next look agrees. */
   #seen: Entries | undefined;
@@ -51,9 +54,10 @@ export class FollowedConsul implements Source {
   #failure: Error | undefined;
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(api: ConsulApi, stored: () => Promise<Names>) {
+  constructor(api: ConsulApi, stored: () => Promise<Names>, worker: FollowingWorker) {
     this.#api = api;
     this.#stored = stored;
+    this.#worker = worker;
   }
 
   /** Throws unless Consul has confirmed the absence of each row that the listing lacks. */
@@ -65,7 +69,9 @@ export class FollowedConsul implements Source {
         await this.#accountFor(stored);
         return this.#known;
       });
-      return listingOf(entries);
+      const isFiltered = this.#sight.isFiltered || !(await this.#api.mayRead(ANY_NAME));
+      const { problems, ...listing } = listingOf(entries);
+      return { ...listing, problems: [...blindSpotsOf({ ...this.#sight, isFiltered }, this.#worker), ...problems] };
     } catch (cause) {
       throw cause instanceof AppError ? new Error(`${cause.message}. ${cause.hint}`, { cause }) : cause;
     }
@@ -146,7 +152,8 @@ export class FollowedConsul implements Source {
 
   async #look(): Promise<Look> {
     const api = this.#api;
-    const services = new Map(Object.entries(await api.read("/v1/agent/services", servicesShape)));
+    const listed = await api.ask("/v1/agent/services");
+    const services = new Map(Object.entries(api.documentIn(listed, servicesShape)));
     const checks = Object.values(await api.read("/v1/agent/checks", checksShape));
     // Without a right to the node, that list silently lacks the node's checks and maintenance. The health of any service has them.
     for (const id of services.keys()) {
@@ -157,6 +164,11 @@ export class FollowedConsul implements Source {
       checks.push(...all.filter((it) => it.ServiceID === "" && !checks.some(({ CheckID }) => CheckID === it.CheckID)));
       break;
     }
+    this.#sight = {
+      isFiltered: listed.isFiltered,
+      remoteIp: listed.remoteIp,
+      node: checks[0]?.Node ?? this.#sight.node,
+    };
     return { services: [...services.values()], checks };
   }
 

@@ -1,0 +1,93 @@
+/** Differences that equal instances do not rule out: features of Consul that Patina lacks, and results that could not be compared. */
+import { z } from "zod";
+import { listedCheck, listedService } from "../follow/agent-state.js";
+import { BLIND_SPOT } from "../follow/blind-spots.js";
+import { uncarriedIn } from "../follow/uncarried.js";
+import type { Difference } from "./differences.js";
+
+export const nodeShape = z.looseObject({
+  Node: z.string(),
+  Address: z.string(),
+  Meta: z.record(z.string(), z.string()).nullish(),
+});
+export const entryShape = z.object({ Node: nodeShape, Service: listedService, Checks: z.array(listedCheck.loose()) });
+export type Entry = z.output<typeof entryShape>;
+
+export const queryShape = z.object({
+  ID: z.string(),
+  Name: z.string(),
+  Service: z.object({ Service: z.string() }),
+  Template: z.object({ Type: z.string() }).optional(),
+});
+
+const RULES = {
+  services: 'service_prefix ""',
+  nodes: 'node_prefix ""',
+  queries: 'query_prefix ""',
+  namespaces: 'namespace_prefix ""',
+  partitions: "operator",
+};
+export type Listable = keyof typeof RULES;
+
+/** The whole id of a query without a name is a secret, since it lets anyone run that query. */
+const QUERY_ID_CHARS = 8;
+
+function unsupported(name: string, reason: string, more: Partial<Difference> = {}): Difference {
+  return {
+    name,
+    service: "",
+    node: "",
+    id: "",
+    field: "unsupported",
+    consul: "present",
+    patina: "absent",
+    reason,
+    ...more,
+  };
+}
+
+/** One difference for each name, so that a deploy changes none. `region` is what Patina's nodes have under that metadata key. */
+export function uncarriedFields(entries: readonly Entry[], region: string | undefined): Difference[] {
+  const all = entries.flatMap(({ Node, Service, Checks }) => {
+    const [service, node] = [Service.Service.toLowerCase(), Node.Node];
+    // A proxy or gateway is left out as a whole, so its other fields do not matter.
+    const own = uncarriedIn("service", Service.Kind === "" ? Service : { Kind: Service.Kind });
+    const ofService = [...own, ...Checks.flatMap((it) => uncarriedIn("check", it))].map(({ field, key, why }) =>
+      unsupported(`${field}:${service}${key === undefined ? "" : `:${key}`}`, why, { service, node, id: Service.ID }),
+    );
+    const ofNode = uncarriedIn("node", Node)
+      .filter(({ field, key }) => !(field === "Meta" && key === "region" && Node.Meta?.[key] === region))
+      .map(({ field, key, why }) => unsupported(`Node${field}:${key ?? node}`, `set on ${node}, but ${why}`, { node }));
+    return [...ofService, ...ofNode];
+  });
+  return [...new Map(all.map((it) => [it.name, it])).values()];
+}
+
+/** A template may select any service, so it also counts if only some are `wanted`. */
+export function preparedQueries(
+  queries: readonly z.output<typeof queryShape>[],
+  wanted: ReadonlySet<string> | undefined,
+): Difference[] {
+  return queries.flatMap(({ ID, Name, Service, Template }) => {
+    const service = Service.Service.toLowerCase();
+    if (wanted !== undefined && !Template?.Type && !wanted.has(service) && !wanted.has(Name.toLowerCase())) return [];
+    const why = `Patina ignores this prepared query${Template?.Type ? " template" : ""}, and answers NAME.query.consul with any instance of the service NAME`;
+    return unsupported(`query:${Name || ID.slice(0, QUERY_ID_CHARS)}`, why, { service });
+  });
+}
+
+export function otherSpaces(kind: "namespace" | "partition", all: readonly { readonly Name: string }[]): Difference[] {
+  const why = `Patina has only the default ${kind}, so this one was not compared`;
+  return all.flatMap(({ Name }) => (Name === "default" ? [] : unsupported(`${kind}:${Name}`, why)));
+}
+
+export function hidden(what: Listable): Difference {
+  const why = `Consul does not confirm that your token sees all ${what}. It needs read access to ${RULES[what]}, without exceptions`;
+  return unsupported(`hidden:${what}`, why, { field: "hidden", consul: "unknown" });
+}
+
+/** Even if the catalogs agree now, such a registrar may miss the next service. */
+export function blindRegistrar(node: string, problems: readonly string[]): Difference[] {
+  const reasons = problems.flatMap((it) => (it.startsWith(BLIND_SPOT) ? it.slice(BLIND_SPOT.length) : []));
+  return reasons.map((why) => unsupported(`registrar:${node}`, why, { node, field: "hidden", consul: "unknown" }));
+}

@@ -1,0 +1,36 @@
+/** Finds the fields of Consul's answers that Patina's answers lack. Values that Consul adds by itself do not count. */
+import { isRecord, LISTED_FIELDS } from "@patina/consul-protocol";
+
+type Listed = Readonly<Record<string, unknown>>;
+
+export interface Uncarried {
+  readonly field: string;
+  /** The name of one tagged address or metadata entry. */
+  readonly key?: string;
+  readonly why: string;
+}
+
+const UNKNOWN = { support: "unsupported", note: "Patina does not know this field" };
+
+export function uncarriedIn(part: keyof typeof LISTED_FIELDS, listed: Listed): Uncarried[] {
+  const table = LISTED_FIELDS[part];
+  return Object.entries(listed).flatMap(([field, value]) => {
+    const { support, note: why } = (Object.hasOwn(table, field) && table[field]) || UNKNOWN;
+    if (support !== "unsupported" || isUnset(value)) return [];
+    if (["Namespace", "Partition"].includes(field) && value === "default") return [];
+    if (!["TaggedAddresses", "Meta"].includes(field) || !isRecord(value)) return [{ field, why }];
+    const keys = Object.keys(value).filter((key) => !isAddedByConsul(key, value[key], listed));
+    return keys.map((key) => ({ field, key, why }));
+  });
+}
+
+/** Go writes an unset structure with all of its empty fields. */
+function isUnset(value: unknown): boolean {
+  return !value || (typeof value === "object" && Object.values(value).every(isUnset));
+}
+
+/** Consul reserves the prefix `consul-`, and repeats the main address under `lan`, `wan_ipv4` and similar keys. */
+function isAddedByConsul(key: string, value: unknown, { Address, Port }: Listed): boolean {
+  const isMain = isRecord(value) ? value["Address"] === Address && value["Port"] === Port : value === Address;
+  return key.startsWith("consul-") || (/^[lw]an(_ipv[46])?$/.test(key) && isMain);
+}

@@ -94,7 +94,8 @@ describe("a printed command is valid", () => {
     const refused: string[] = [];
     for (const [path, { line, isMention }] of printed) {
       if (NOT_ADVICE.has(`${path}: ${line}`)) continue;
-      await check(wordsIn(line).slice(1)).catch((thrown: Error & { exitCode?: number }) => {
+      await check(wordsIn(line).slice(1)).catch((error: unknown) => {
+        const thrown = error as Error & { exitCode?: number };
         const isExcused =
           thrown.exitCode === 0 || (isMention && /missing|required|name one cluster/.test(thrown.message));
         if (!isExcused) refused.push(`${path}: ${line}: ${thrown.message}`);
@@ -105,8 +106,7 @@ describe("a printed command is valid", () => {
   });
 
   test("commands are found in strings, templates and elements, and not in comments", () => {
-    const source =
-      '/* `patina no` */ f("Run `patina a`.", `Then: patina b ${name} ${where}. Done`, <code>patina c {app}</code>)';
+    const source = `/* \`patina no\` */ f("Run \`patina a\`.", \`Then: patina b \${name} \${where}. Done\`, <code>patina c {app}</code>)`;
     expect(commandsInSource("a.tsx", source).map(({ line }) => line)).toEqual([
       "patina a",
       "patina b 1 --region iad",

@@ -36,7 +36,7 @@ export function conditionsOf(facts: ClusterFacts): Finding[] {
 }
 
 export function pendingText(cluster: string, restore: Restore): string {
-  return `${restoreText(cluster, restore)}. Its agents restart from that generation's checkpoint within a minute, and put later writes aside`;
+  return `${restoreText(cluster, restore)}. Its agents restart from that generation's checkpoint within a minute, and save later writes as salvage`;
 }
 
 function restoreText(cluster: string, { generation, by, reason, at }: Restore): string {

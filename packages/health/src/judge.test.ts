@@ -113,6 +113,16 @@ test.each([[["a"]], [["a", "b"]]])("the runbook that the agents %j name is the f
   ]);
 });
 
+test("every finding has an impact, and a remedy without a placeholder", () => {
+  for (const name of Object.keys(KINDS) as FindingName[]) {
+    const clusters = [asked("iad", [saying("a", name), saying("b", name)]), asked("global", [saying("r", name)])];
+    for (const { impact, remedy } of withEffects(judgeFleet({ clusters }))) {
+      expect(impact, name).toMatch(/^[A-Z].*[^.]$/);
+      expect(remedy, name).not.toMatch(/`patina [^`]*\b[A-Z]{3,}\b/);
+    }
+  }
+});
+
 test("no finding is lost or goes below a milder one", () => {
   const name = fc.constantFrom(...(Object.keys(KINDS) as FindingName[]));
   const agents = fc.array(fc.tuple(name, fc.constantFrom("syd", "iad", "x")), { maxLength: 30 });

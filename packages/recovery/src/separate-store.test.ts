@@ -40,7 +40,7 @@ test("the report lasts while only some members' checkpoints arrive", async () =>
 test("the report says when it ends, and ends then", async () => {
   await takeInto("another store");
   for (let minute = 1; minute <= 10; minute++) await takeInto("this store");
-  expect(watch.fault).toContain("ends after 10 minutes in which new checkpoints arrive");
+  expect(watch.fault).toContain("clears after 10 minutes in which new checkpoints arrive");
   await takeInto("this store");
   expect(watch.fault).toBeUndefined();
 });

@@ -51,6 +51,6 @@ export class SeparateStore {
   get fault(): string | undefined {
     if (this.#missing === undefined) return undefined;
     const { objects } = this.#options;
-    return `members took checkpoint ${this.#missing.checkpoint}, but ${objects.url} lacks it: all agents of a cluster need the same checkpoint.store. If they have it, the store has lost data (ops/runbooks/lost-bucket.md). This report ends after ${MISSED_FOR_MS / 60_000} minutes in which new checkpoints arrive`;
+    return `members took checkpoint ${this.#missing.checkpoint}, but ${objects.url} lacks it: all agents of a cluster need the same checkpoint.store. If they have it, the store has lost data (ops/runbooks/lost-bucket.md). This finding clears after ${MISSED_FOR_MS / 60_000} minutes in which new checkpoints arrive`;
   }
 }

@@ -121,7 +121,7 @@ test.each([
   await cluster.behind();
   const details = { object: "iad/a" };
   cluster.standing.onFailed("take", new AppError("object-store", `cannot write iad/a in URL: ${cause}`, { details }));
-  expect(cluster.standing.refusal).toBe(`the last checkpoint failed: cannot write an object in URL: ${quoted}`);
+  expect(cluster.standing.refusal).toBe(`the last checkpoint failed: cannot use URL: ${quoted}`);
 });
 
 test("a base that has failed is a fault after 15 minutes, although deltas go on, until any member takes one", async () => {

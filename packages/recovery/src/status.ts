@@ -156,14 +156,13 @@ export class CheckpointStatus {
 }
 
 /**
- * The error without the object's name, which differs at each attempt, so that all agents report one cause in the same words. A store's URL
+ * The error without the operation and the object's name, which differ at each attempt, so that all agents report one cause in the same words. A store's URL
  * never has a credential, but a server's reply may repeat the signed request.
  */
 function reasonOf(error: unknown): string {
   const { message, details } = asAppError(error);
   const [line = ""] = message.split("\n");
-  const general =
-    typeof details["object"] === "string" ? line.replace(/^cannot (\w+) \S+ in /, "cannot $1 an object in ") : line;
+  const general = typeof details["object"] === "string" ? line.replace(/^cannot .*? in /, "cannot use ") : line;
   return general
     .replace(/\bE[A-Z]+: ([^,]+), \w+ '.*/, "$1")
     .replaceAll(/(credential|signature|token)(=|:(?! ))[^\s&,)]+/gi, "$1$2…")

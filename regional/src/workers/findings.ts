@@ -190,8 +190,8 @@ function expiredLeases({ store }: HostAgent, vouching: Vouching): string | undef
   );
   const release = `patina workers release --region ${store.cluster.name} ${first.startsWith("-") ? "-- " : ""}${shellWord(worker)} ${first}`;
   const remedy = store.refusesWrites
-    ? "Make sure that your scheduler runs, and that the disk takes writes again"
-    : `Start your scheduler. If it is gone for good, delete those rows, and then run: ${release}`;
+    ? "Make sure that your scheduler runs, and that the disk is writable again"
+    : `Start your scheduler. If it is permanently gone, delete those rows, and then run: ${release}`;
   return `${subject} expired, so the machines whose ids begin with ${prefixes} count as unhealthy. ${remedy}`;
 }
 
@@ -200,7 +200,7 @@ function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | un
   if (silent.length === 0) return undefined;
   const sources = silent.join(" and ");
   const remedy = store.refusesWrites
-    ? "A registrar cannot write its changes until the disk takes writes"
+    ? "A registrar cannot write its changes until the disk is writable"
     : "Start the registrar on that host, or delete its rows by running `patina register --leave` there";
   return `no registrar is sending heartbeats for this worker's ${sources} machines, so they count as unhealthy. ${remedy}`;
 }

@@ -4,7 +4,7 @@ import { Resolver } from "node:dns/promises";
 import { type Fleet, type Host, until } from "@patina/testkit";
 import { WITHIN_MS } from "./replicas.js";
 
-const DISK_FINDING = /the disk of \S+ takes no writes/;
+const DISK_FINDING = /the disk of \S+ is not writable/;
 /** Some megabytes, so that the room inside the database and its log is soon used up. */
 const FILLER = "x".repeat(50_000);
 const FILLER_ROWS = 20;

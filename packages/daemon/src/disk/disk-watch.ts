@@ -46,7 +46,7 @@ export class DiskWatch {
       trouble === undefined
         ? "this agent may soon have to refuse writes"
         : "this agent refuses writes, and its answers are becoming outdated";
-    return `the disk of ${dataDir.path} takes no writes (${reason}), so ${effect}. ${REMEDY}: the agent then recovers by itself`;
+    return `the disk of ${dataDir.path} is not writable (${reason}), so ${effect}. ${REMEDY}: the agent then recovers by itself`;
   }
 
   close(): void {

@@ -37,7 +37,9 @@ test("the finding names each stalled member with what arrives from it", () => {
 });
 
 test("a member whose changes arrive without its datagrams is named", () => {
-  expect(datagramFault({ ...WELL, unheard: ["c"] })).toContain("no datagram arrives from worker-c (c.internal:1)");
+  expect(datagramFault({ ...WELL, unheard: ["c"] })).toContain(
+    "no UDP packets are arriving from worker-c (c.internal:1)",
+  );
 });
 
 test("an agent without any stream is not ready, unless it is the first of the live ones", () => {

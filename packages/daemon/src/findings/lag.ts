@@ -25,7 +25,7 @@ const CAUSES = {
   small:
     "small packets arrive, but no changes: check the path's MTU, this host's disk, and their certificates and clocks",
   datagrams: "datagrams arrive, but no connection opens: check that the gossip port is open for TCP",
-  nothing: "nothing arrives: check their hosts and the network, or remove them if they are gone for good",
+  nothing: "nothing arrives: check their hosts and the network, or remove them if they are permanently gone",
 } as const;
 
 /** Names the members whose changes have stopped arriving, with what does arrive from them. */
@@ -51,7 +51,7 @@ export function stalledFault(ways: Ways): string | undefined {
 export function datagramFault(ways: Ways): string | undefined {
   const nodes = ways.unheard.filter((node) => ways.reachable.includes(node) && !ways.freshness.late.has(node));
   if (nodes.length === 0) return undefined;
-  return `no datagram arrives from ${namesOf(nodes, ways)}, although changes do: check that the gossip port is open for UDP in both directions`;
+  return `no UDP packets are arriving from ${namesOf(nodes, ways)}, although changes are: check that the gossip port is open for UDP in both directions`;
 }
 
 /**

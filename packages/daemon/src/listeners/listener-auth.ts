@@ -58,7 +58,7 @@ export class ListenerAuth {
     const { address, token } = this.#access;
     if (token === undefined || token.text !== undefined || isLocal(address) || this.#parts.guard.isEnforced)
       return undefined;
-    return `every host that reaches ${address} is let in: set ${token.key} or api.access. See ops/guide/operate/security.md#other-listeners`;
+    return `every host that reaches ${address} can use it without a credential: set ${token.key} or api.access. See ops/guide/operate/security.md#other-listeners`;
   }
 
   /** Like the guard's. False leaves the request to `admit`, as does every request to a listener with a token of its own. */

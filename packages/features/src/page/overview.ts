@@ -38,7 +38,9 @@ function watchDifferences(daemon: Daemon): (node: string) => boolean {
     for (const node of foundMs.keys()) if (!differs(node)) foundMs.delete(node);
     const peer =
       foundMs.size === 0 ? undefined : daemon.members().find((it) => it.state === "alive" && differs(it.nodeId));
-    return peer && `${peer.meta.api} has the same versions as this agent, but other rows, so no checkpoint is taken`;
+    return (
+      peer && `${peer.meta.api} has the same versions as this agent, but different rows, so checkpoints are paused`
+    );
   };
   daemon.watchFinding("differing-copies", text, MERGED_WITHIN_SECONDS);
   return differs;

@@ -39,7 +39,7 @@ export class SalvageFiles implements SalvagePort {
   get fault(): string | undefined {
     const paths = this.#waiting().flatMap(({ path, rollback }) => (rollback === null ? [path] : []));
     if (paths.length === 0) return undefined;
-    return `rows that the cluster may lack were put aside in ${paths.join(", ")}: ${this.#remedy("")}`;
+    return `rows that the cluster may be missing were saved in ${paths.join(", ")}: ${this.#remedy("")}`;
   }
 
   /** The operator has asked for these rows to go, but may want some of them back. */

@@ -47,7 +47,7 @@ export class CreateOnlyWatch {
   get fault(): string | undefined {
     const fault = this.#objects.createOnly?.fault;
     if (fault === undefined) return undefined;
-    return `${fault.message}. Checkpoints go on, but restore commands refuse this URL. To accept the store and run one restore at a time, run \`patina fleet init --checkpoints '${String(fault.details["accepting"])}'\` and \`patina fleet renew\`, and join each host with its new file`;
+    return `${fault.message}. Checkpoints continue, but restore commands refuse this URL. To accept the store and run one restore at a time, run \`patina fleet init --checkpoints '${String(fault.details["accepting"])}'\` and \`patina fleet renew\`, and join each host with its new file`;
   }
 
   close(): void {

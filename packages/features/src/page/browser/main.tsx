@@ -51,8 +51,7 @@ function Page(): JSX.Element {
           />
         </form>
         <a href={TIMELINE}>Timeline</a>
-        {polled.data &&
-          (isOld ? <Badge tone="bad" word={`${duration(ageMs)} old`} /> : <Badge tone="idle" word="connected" />)}
+        {polled.data && (isOld ? <Badge tone="bad" word={`${duration(ageMs)} old`} /> : <small>Connected</small>)}
         <button class="shortcuts" onClick={() => document.querySelector("dialog")?.showModal()}>
           Shortcuts
         </button>

@@ -4,7 +4,7 @@ import type { CommonOptions } from "./options.js";
 
 /** The suggested commands that take `--fleet` and `--addr`. Others work on files, or on the host that runs them. */
 const ON_FLEET =
-  /^patina (apps|events|members|query|quarantine|region|salvage|schema|status|timeline|verify|workers|checkpoint (doctor|info|list|verify))\b/;
+  /^patina (apps|events|members|move|query|quarantine|region|salvage|schema|status|timeline|token|verify|workers|checkpoint (create|doctor|info|list|verify))\b/;
 
 type FleetFlags = Pick<CommonOptions, "fleet" | "addr">;
 
@@ -19,7 +19,10 @@ export function onSameFleet(command: string, { fleet, addr }: FleetFlags, env = 
 
 /** The same for each command between backticks. */
 export function allOnSameFleet(text: string, flags: FleetFlags): string {
-  return text.replace(/`(patina [^`]+)`/g, (_, command: string) => `\`${onSameFleet(command, flags)}\``);
+  return text.replace(/`(patina [^`]+)`/g, (_, line: string) => {
+    const commands = line.split(/ && (?=patina )/).map((command) => onSameFleet(command, flags));
+    return `\`${commands.join(" && ")}\``;
+  });
 }
 
 /** Double quotes keep a condition such as `app = 'web'` readable, but a shell expands some characters between them. */

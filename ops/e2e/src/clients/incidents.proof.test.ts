@@ -1,11 +1,12 @@
 /**
- * Four incidents, as somebody on call meets them: on the page's first screen in Chromium, in `patina status` with and without a tunnel, and
+ * Eight incidents, as somebody on call meets them: on the page's first screen in Chromium, in `patina status` with and without a tunnel, and
  * in the metrics. With PATINA_SCREENSHOTS=DIR it also saves what the browser shows.
  */
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { needs } from "@patina/base/testing";
+import { API } from "@patina/contract";
 import { type Finding, severityOf, type FindingName } from "@patina/health";
 import {
   expectWithin,
@@ -20,6 +21,7 @@ import {
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { runSuggested, undoAsSuggested } from "../testing/suggested.js";
 import { tunnelTo } from "../testing/tunnels.js";
 
 const SOON = { timeout: 90_000, interval: 500 };
@@ -74,6 +76,30 @@ async function expectStatus(names: readonly FindingName[], at: string, status: n
   await expect.poll(metric, SOON).toBeGreaterThan(0);
 }
 
+/** Checks the first page on a desktop and a phone, and `patina status`. Returns what the command prints. */
+async function firstScreens(name: string, wanted: RegExp): Promise<string> {
+  for (const width of [375, 1280]) {
+    await open("", width);
+    await expectScreen(`${name}-${width}`, wanted);
+  }
+  let printed = "";
+  await expect.poll(async () => (printed = (await fleet.patina("status")).stdout), SOON).toMatch(wanted);
+  return printed;
+}
+
+/** Runs the SQL at iad-2, and then `repair`, after which `vision` must have its former endpoints. */
+async function expectRepaired(mistake: string, repair: () => Promise<unknown>): Promise<void> {
+  const endpoints = async () =>
+    (await fleet.client("syd-1").call(API.getEndpoints, { path: { app: "vision" } })).endpoints;
+  await expect.poll(endpoints, SOON).toMatchObject([{ health: "passing" }]);
+  await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
+  const before = await endpoints();
+  await outputOf(fleet.patina("exec", "--region", "iad", "--worker", "iad-2", mistake));
+  await expect.poll(endpoints, SOON).not.toEqual(before);
+  await repair();
+  await expect.poll(endpoints, SOON).toEqual(before);
+}
+
 /** Every write begins in this folder. A file in its place stops root too, unlike a folder's mode. */
 function allowWrites(isAllowed: boolean): void {
   const path = join(fileURLToPath(fleet.checkpoints), ".tmp");
@@ -115,8 +141,53 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
     await fleet.stop();
   }, 60_000);
 
-  test("a drain leaves an app without endpoints, and fires no released alert", async () => {
-    await outputOf(fleet.patina("workers", "drain", "iad-2"));
+  test("a wrong DELETE", async () => {
+    await expectRepaired("DELETE FROM machines WHERE worker = 'iad-2'", async () => {
+      const screen = await firstScreens(
+        "deleted",
+        /vision lost its last endpoint[^]*1 machine deleted[^]*patina apps explain vision/,
+      );
+      await open("apps/vision", 375);
+      await expectScreen("deleted-app", /patina apps explain vision/);
+      const explained = await runSuggested(fleet, screen, "apps explain");
+      expect(explained).toMatch(/^vision has no endpoints: 1 machine deleted in iad/);
+      expect(await undoAsSuggested(fleet, explained)).toContain("1 row written");
+      expect(await undoAsSuggested(fleet, explained.replace(/ --where ".*"/, ""))).toContain("2 rows written");
+    });
+  });
+
+  test("a deploy stops all machines", async () => {
+    await expectRepaired("UPDATE machines SET state = 'stopped' WHERE app = 'vision'", async () => {
+      const screen = await firstScreens("stopped", /vision lost its last endpoint[^]*1 machine stopped/);
+      await open("apps/vision");
+      await expectScreen("stopped-app", /patina apps explain vision/);
+      await undoAsSuggested(fleet, await runSuggested(fleet, screen, "apps explain"));
+    });
+  });
+
+  test("a deploy sets a wrong address", async () => {
+    await expectRepaired("UPDATE machines SET address = '127.0.0.1:9' WHERE app = 'vision'", async () => {
+      const explained = await outputOf(fleet.patina("apps", "explain", "vision"));
+      expect(explained).toMatch(/127\.0\.0\.1:9 +iad-2 +nothing[^]*address changed .* → 127\.0\.0\.1:9/);
+      await undoAsSuggested(fleet, explained);
+    });
+  });
+
+  test("all routers are frozen", async () => {
+    fleet.host("global-1").freeze();
+    try {
+      await expectScreen("no-routers", /patina status/);
+      expect((await fleet.patina("status")).stdout).toMatch(
+        /global-1 .*\n +Workers keep resolving.*\n +Start the routers/,
+      );
+      expect(await outputOf(fleet.patina("apps", "explain", "mail"))).toMatch(/^mail has 1 endpoint in syd/);
+    } finally {
+      fleet.host("global-1").thaw();
+    }
+  });
+
+  test("a drain leaves an app without endpoints, and fires only the alert for down apps", async () => {
+    await outputOf(fleet.patina("workers", "drain", "iad-2", "--reason", "new kernel"));
     await expectScreen(
       "drain",
       /1 app is down[^]*vision[^]*shop[^]*iad-2 in iad is drained[^]*patina workers resume iad-2/,
@@ -137,7 +208,11 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
     await open("apps/shop", 375);
     await expectScreen("app-phone", /shop is down in iad, and runs in syd/);
     await expect.poll(async () => page.innerText("main"), SOON).toMatch(/iad\s+syd 100 %/);
-    await outputOf(fleet.patina("workers", "resume", "iad-2"));
+    await expect.poll(async () => fleet.host("global-1").metric("patina_down_apps"), SOON).toBe(1);
+    const screen = await firstScreens("drain", /1 app is down[^]*patina apps explain vision/);
+    expect(screen).toMatch(/ordered at \S+Z by operator .*"new kernel"/);
+    const explained = await runSuggested(fleet, screen, "apps explain");
+    expect(await runSuggested(fleet, explained, "workers resume")).toContain("gets traffic again");
   });
 
   test("a worker dies", async () => {
@@ -155,7 +230,7 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
     );
     await page.fill("#search", "AD-2");
     await page.click("main a >> text=iad-2");
-    await expectScreen("worker", /iad-2 in iad does not answer[^]*vision[^]*the worker is silent/);
+    await expectScreen("worker", /iad-2 in iad does not answer[^]*vision[^]*the worker is unreachable/);
     await fleet.host("iad-2").start();
     await expectScreen("worker-up", /iad-2 is up\nIts agent reports no issues/);
     await expect
@@ -172,6 +247,9 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
     );
     expect(await page.innerText("main")).toMatch(/Workers running\s+3 of 5[^]*last known: 2 of 2/);
     await expectStatus(["down-apps", "degraded-apps", "lost-region"], "global-1", 7);
+    const screen = await firstScreens("lost-region", /1 app is down[^]*patina apps explain mail/);
+    expect(await runSuggested(fleet, screen, "apps explain")).toMatch(/^mail may be down \(syd does not answer\)/);
+    expect(await runSuggested(fleet, screen, "checkpoint info")).toMatch(/^syd /m);
     for (const host of ["syd-1", "syd-2"]) fleet.host(host).thaw();
   });
 
@@ -187,6 +265,9 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
       await expectScreen("store", /in iad failed to write a checkpoint[^]*patina checkpoint doctor/, SHOWN_WITHIN_MS);
       expect(await outputOf(fleet.patina("checkpoint", "info", "--region", "iad"))).toMatch(/iad +\d+ s behind/);
       await expectStatus(["failing-checkpoints"], "iad-1", 7);
+      const screen = await firstScreens("store", /patina checkpoint doctor/);
+      for (const text of [screen, await runSuggested(fleet, screen, "checkpoint doctor")])
+        expect(text).toMatch(/EEXIST|ENOTDIR|not a directory|already exists/);
       await open("regions/iad/time");
       await expectScreen("store-time", /cannot write checkpoints. The backup is \d+ s behind/);
     } finally {

@@ -43,7 +43,8 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
     <>
       {isOld ? (
         <Headline tone="idle" title="The fleet's health is unknown">
-          Open this page at{" "}
+          The {server} that serves this page does not answer, but running workers keep answering lookups. Run{" "}
+          <code>patina status</code>, or open this page at{" "}
           {server === "router" ? "another router" : "another worker, or at a router if you have added some"}.
         </Headline>
       ) : findings.length > 0 ? (

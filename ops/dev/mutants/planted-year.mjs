@@ -32,8 +32,8 @@ export const PLANTED_YEAR = [
   {
     name: "year: status is green while an agent is cut off",
     file: "ops/cli/src/commands/status.ts",
-    from: 'severity === "problem")) process.exitCode',
-    to: 'severity === "problem") && all.some(({ name }) => name === "silent-agent")) process.exitCode',
+    from: "SEVERITIES.indexOf(options.failOn))",
+    to: 'SEVERITIES.indexOf(options.failOn)) && all.some(({ name }) => name === "silent-agent")',
     test: YEAR,
     complaint: /status: it is green/,
   },

@@ -29,6 +29,8 @@ export function conditionsOf(facts: ClusterFacts): Finding[] {
         count: some,
         detail: text,
         text: `${cluster} ${who}: ${text}`,
+        // One worker reports the drain of its whole region.
+        ...(name === "drained" && text.startsWith("this region") && { title: `${cluster} is drained` }),
       });
     }),
   );

@@ -83,7 +83,7 @@ export function uncheckedText(unchecked: EmptiedApps["unchecked"]): string | und
   if (first === undefined) return undefined;
   const names = unchecked.slice(0, NAMED_MAX).map(({ region }) => region);
   const why = unchecked.length === 1 ? first.reason : `${first.region}: ${first.reason}`;
-  return `Apps that have just lost their last endpoint could not be checked in ${someOf(names, unchecked.length)} (${why})`;
+  return `Apps that have just lost their last endpoint may go unnoticed in ${someOf(names, unchecked.length)} (${why})`;
 }
 
 export function explainCommand(app: string): string {

@@ -120,9 +120,12 @@ export function workerOf(label: string): string {
   return label.replace(/ \(node \w{8}( at \S+)?\)$/, "");
 }
 
+/** Messages put commands between backticks, so a name's own backtick is spelt out. */
+const BACKTICK = String.raw`'"$(printf '\140')"'`;
+
 /** Quotes a name, so that a command with it can be pasted. */
 export function shellWord(name: string): string {
-  return /^[\w.:-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
+  return /^[\w.:-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''").replaceAll("`", BACKTICK)}'`;
 }
 
 /** The findings with all their effects, as a flat list. */

@@ -4,7 +4,6 @@ import type { Daemon } from "@patina/daemon";
 import {
   demotedRows,
   type EndpointRules,
-  formatAddress,
   isSchedulerLease,
   type ListedMachine,
   listMachines,
@@ -32,6 +31,8 @@ export interface ExplainParts {
 /** Machines that are examined, started ones first. */
 const EXAMINED_MAX = 10_000;
 const NAMED_MAX = 100;
+/** An invalid address may have any length. */
+const ADDRESS_CHARS_MAX = 260;
 
 export function explainApp(
   { daemon, border, detail, vouching, endpointRules }: ExplainParts,
@@ -52,8 +53,14 @@ export function explainApp(
   });
   const named = out.slice(0, NAMED_MAX).map(({ row, why }) => {
     const cause = demoted.has(row) ? "unconfirmed" : troubleOf(told, row, endpointRules);
-    const { worker, host, port } = listed.get(row) ?? {};
-    return { id: machineIdOf(row, endpointRules), why, cause, worker, address: host && formatAddress(host, port) };
+    const [worker, address] = [listed.get(row)?.worker, row[endpointRules.addressColumn]];
+    return {
+      id: machineIdOf(row, endpointRules),
+      why,
+      cause,
+      worker,
+      address: typeof address === "string" ? address.slice(0, ADDRESS_CHARS_MAX) : undefined,
+    };
   });
   const [appColumn, ...otherColumns] = new Set(store.apps.tables().map((table) => store.apps.column(table)));
   let gaps = 0;

@@ -191,7 +191,7 @@ function expiredLeases({ store }: HostAgent, vouching: Vouching): string | undef
   const release = `patina workers release --region ${store.cluster.name} ${first.startsWith("-") ? "-- " : ""}${shellWord(worker)} ${first}`;
   const remedy = store.refusesWrites
     ? "Make sure that your scheduler runs, and that the disk is writable again"
-    : `Start your scheduler. If it is permanently gone, delete those rows, and then run: ${release}`;
+    : `Start your scheduler. If it is permanently gone, delete those rows, and then run \`${release}\``;
   return `${subject} expired, so the machines whose ids begin with ${prefixes} count as unhealthy. ${remedy}`;
 }
 

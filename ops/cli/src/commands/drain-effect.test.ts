@@ -41,7 +41,11 @@ test("one broken connection leaves one app unchecked, and the others are still r
     if (url.includes("/broken/")) return void socket.destroy();
     response.setHeader("content-type", "application/json");
     response.end(
-      JSON.stringify({ result: "found", endpoints: [endpoint(url.includes("/blog/") ? "iad-1" : "iad-2")] }),
+      JSON.stringify({
+        result: "found",
+        missing: [],
+        endpoints: [endpoint(url.includes("/blog/") ? "iad-1" : "iad-2")],
+      }),
     );
   });
   await once(server.listen(0, "127.0.0.1"), "listening");

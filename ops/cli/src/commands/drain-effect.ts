@@ -30,6 +30,8 @@ export interface Effect {
 }
 
 const NAMED_MAX = 20;
+/** The region that a worker without routers reports as missing. */
+const ALL_OTHERS = "(all others)";
 const ATTEMPTS_PER_APP = 2;
 /** After so many lookups in a row without any answer, the other apps are not tried, since each would wait for its timeout. */
 const UNANSWERED_MAX = 100;
@@ -77,8 +79,11 @@ export async function effectOf(
           await (agent ??= find())
         ).call(API.getPlacement, { path: { app }, query: { everywhere: true } });
         unanswered = 0;
-        if (found.result !== "unknown") return found.endpoints ?? [];
-        reason ||= found.missing.map((it) => `${it.region}: ${it.reason}`).join("; ");
+        const { result, endpoints = [], missing } = found;
+        const mayRunElsewhere =
+          missing.some(({ region }) => region === ALL_OTHERS) && effectOnApp(app, endpoints, drained).isStranded;
+        if (result !== "unknown" && !mayRunElsewhere) return endpoints;
+        reason ||= missing.map((it) => `${it.region}: ${it.reason}`).join("; ");
       } catch (thrown) {
         if (!isUnreachable(thrown)) throw thrown;
         unanswered++;

@@ -1,23 +1,9 @@
 /** Decides the first and the last lines of `patina apps explain`: the verdict, and the command to run next. */
 import { printable } from "@patina/base";
-import {
-  countEffect,
-  defaultEndpointRules,
-  DEPLOY_PAUSE_MS,
-  effectOnEndpoint,
-  type HistoryChange,
-  lastDisruption,
-  NONE_CHANGED,
-  startedStateOf,
-} from "@patina/endpoints";
-import { ago, causeText, changedText, count, shellWord } from "@patina/health";
+import { REASON_TEXTS } from "@patina/endpoints";
+import { causeText, count, shellWord } from "@patina/health";
 import type { Explained } from "./explain-facts.js";
-import { sqlWord } from "./suggestions.js";
-
-export interface NextStep {
-  readonly advice: string;
-  readonly command?: string;
-}
+import { type Disruption, disruptionIn, type NextStep } from "./explain-undo.js";
 
 export interface Advice {
   readonly state: "up" | "degraded" | "down" | "empty" | "absent" | "unknown";
@@ -25,17 +11,9 @@ export interface Advice {
   readonly next: readonly NextStep[];
 }
 
-/** Changes in one region that took endpoints away, or gave them new addresses. */
-interface Disruption {
-  readonly region: string;
-  readonly text: string;
-  readonly isSuspect: boolean;
-  readonly undo: NextStep;
-}
-
 const NAMED_MAX = 3;
-/** An older change is unlikely to be the reason why somebody asks about an app that has endpoints. */
-const SUSPECT_FOR_MS = 3_600_000;
+/** Agents of 0.4.0 send only the text. */
+const CAUSE_BY_TEXT = new Map(Object.entries(REASON_TEXTS).map(([cause, text]) => [text, cause]));
 
 export function adviseOn(facts: Explained, nowMs: number, tag?: string): Advice {
   const causes = causesOf(facts);
@@ -57,7 +35,7 @@ export function isUnreachableRegion({ regions }: Explained, name: string): boole
 /** The machines that are meant to serve, and do not. */
 function causesOf({ regions }: Explained) {
   return regions.flatMap(({ region, says }) =>
-    (says?.not_passing_machines ?? []).flatMap(({ cause, worker }) =>
+    (says?.not_passing_machines ?? []).flatMap(({ why, cause = CAUSE_BY_TEXT.get(why), worker }) =>
       cause === undefined || cause === "passing" ? [] : { region, cause, worker },
     ),
   );
@@ -109,67 +87,6 @@ function verdictOf(
   return ["absent", `No region has an app named ${app}.`];
 }
 
-function disruptionIn(
-  facts: Explained,
-  { region, says }: Explained["regions"][number],
-  nowMs: number,
-): Disruption | undefined {
-  // Agents of 0.4.0 do not send their rule.
-  const started =
-    says?.started_state === undefined ? startedStateOf(defaultEndpointRules) : (says.started_state ?? undefined);
-  const changes = facts.history.changes.filter((it) => it.region === region);
-  // A registrar stops a machine whose check fails. That is a fault of the service, which no undo repairs.
-  const failing = new Set(says?.not_passing_machines?.flatMap(({ id, cause }) => (cause === "failed-check" ? id : [])));
-  const run = lastDisruption(changes, started);
-  const [last, first] = [run[0], run.at(-1)];
-  if (last === undefined || first === undefined || failing.has(last.id)) return undefined;
-  const machines = run.reduce((sum, it) => countEffect(sum, effectOnEndpoint(it, started)), NONE_CHANGED);
-  const agoMs = nowMs - Date.parse(last.at);
-  const isCutOff = facts.history.more && first === changes.at(-1);
-  const text = `${isCutOff ? "at least " : ""}${changedText(machines)} in ${region} ${ago(agoMs)}`;
-  const isSuspect = agoMs <= SUSPECT_FOR_MS && (machines.addressChanged > 0 || !isReplaced(facts, run, started));
-  const ids = new Set(run.map(({ id }) => id));
-  const span = { region, from: first.at, until: changes.find(({ id }) => ids.has(id))?.at ?? last.at };
-  const command = undoCommand(facts.app, says?.app_column, span);
-  const caveats = [
-    "An undo restores rows, and does not start machines.",
-    run.some(looksManaged) && "It skips rows of a running registrar or scheduler, so deploy those again instead.",
-    says?.app_column !== undefined && "Without --where, it also covers other apps that changed at the same time.",
-    isCutOff && "The history is too long to show when the change began, so you may need an earlier --to.",
-  ];
-  const advice = [`If the last change (${text}) was a mistake, preview its undo.`, ...caveats]
-    .filter(Boolean)
-    .join("\n");
-  return { region, text, isSuspect, undo: { advice, command } };
-}
-
-/** A rolling deploy adds machines to the region before it removes the old ones, and a move adds the same machine to another region. */
-function isReplaced({ history }: Explained, run: readonly HistoryChange[], started: string | undefined): boolean {
-  const ids = new Set(run.map(({ id }) => id));
-  const { region, at = "" } = run.at(-1) ?? {};
-  return history.changes
-    .filter((it) => Math.abs(Date.parse(it.at) - Date.parse(at)) <= DEPLOY_PAUSE_MS)
-    .filter((it) => (it.region === region ? !ids.has(it.id) : ids.has(it.id)))
-    .some((it) => effectOnEndpoint(it, started) === "added");
-}
-
-/** `--to` is just before the first change, so that the checkpoint cannot contain it. `--until` keeps all later writes. */
-function undoCommand(
-  app: string,
-  column: string | undefined,
-  span: Record<"region" | "from" | "until", string>,
-): string {
-  const to = new Date(Date.parse(span.from) - 1).toISOString();
-  const name = column === "app" ? column : `[${column}]`;
-  const where = column === undefined ? "" : ` --where ${sqlWord(`${name} = '${app.replaceAll("'", "''")}'`)}`;
-  return `patina region undo --region ${span.region} --to ${to} --until ${span.until}${where} --dry-run`;
-}
-
-/** Leases cover ids that begin with `WORKER/NAME/`, or with `k8s/` for pods. */
-function looksManaged({ id, from }: HistoryChange): boolean {
-  return id.startsWith(`${from?.worker || "k8s"}/`);
-}
-
 const CHECK_FLEET: NextStep = { advice: "See which part of the fleet has failed.", command: "patina status" };
 
 function remedyFor({ region, cause, worker }: ReturnType<typeof causesOf>[number]): NextStep {
@@ -183,6 +100,8 @@ function remedyFor({ region, cause, worker }: ReturnType<typeof causesOf>[number
     const command = `patina workers resume ${shellWord(worker)} --region ${region}`;
     return { advice: `End the drain if it is no longer needed. ${origin}`, command };
   }
+  if (cause === "registrar-down")
+    return { ...CHECK_FLEET, advice: "Start the registrar or scheduler that this command names." };
   if (cause === "failed-check")
     return { advice: "Fix the service or its health check. Traffic returns as soon as the check passes." };
   return cause === "invalid-address" ? { advice: "Write each machine's address as HOST or HOST:PORT." } : CHECK_FLEET;
@@ -194,7 +113,8 @@ function generalStep({ app }: Explained, state: Advice["state"]): NextStep {
   const command = `patina apps history --since 7d ${app.startsWith("-") ? "-- " : ""}${shellWord(app)}`;
   if (state === "up")
     return {
-      advice: "Patina sees no fault. If requests fail, test the addresses above, and review the changes.",
+      advice:
+        "Patina sees no fault. If requests fail, test the addresses above, and roll back the deploy that set them.",
       command,
     };
   return { advice: "Only started machines with an address get traffic. Start one, or review the changes.", command };

@@ -29,7 +29,10 @@ const WATCHERS = {
 
 export function explainText(facts: Explained, advice: Advice, layout: Layout, nowMs: number): string {
   const shownMax = MACHINES_SHOWN[layout.verbose === true ? "verbose" : "usual"];
-  const gaps = facts.verdict.missing.map(({ region, reason }) => `${pc.yellow("missing")} ${region}: ${reason}\n`);
+  const gaps = facts.verdict.missing.map(
+    ({ region, reason }) =>
+      `${pc.yellow("The answer is incomplete")} for ${region === "(all others)" ? "other regions" : region}: ${reason}\n`,
+  );
   const steps = advice.next.map(
     ({ advice: text, command }) => `${text}\n${command === undefined ? "" : `  ${command}\n`}`,
   );

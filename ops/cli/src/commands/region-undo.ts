@@ -98,6 +98,10 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     return `${region} compared with ${checkpoint}, taken ${takenAt}\n${differenceText(result)}${end}`;
   });
   if (written) failIfUnwritten(result);
+  else if (changes === 0 && Date.parse(to) > Date.parse(takenAt))
+    note(
+      `There is nothing to undo. The checkpoint lacks rows that were written between ${takenAt} and ${to}, so write those again yourself. An app's history shows its former machines and their addresses.`,
+    );
   else if (changes > 0)
     note(
       `Nothing was changed. To write this difference and keep all later writes, run:\n  ${applyCommand(region, { ...flags, to: to === "latest" ? checkpoint : to }, until)}`,

@@ -56,7 +56,8 @@ async function ownAppsOf({ up, facts }: Seen): Promise<Pick<ClusterFacts, "hurt"
   ]);
   const unhealthy = new Set(Object.values(byCause).flat());
   const apps = emptied?.apps.filter(({ app }) => !unhealthy.has(app)) ?? [];
-  const unchecked = emptied === undefined ? [{ region: facts.cluster, reason: "its history is unavailable" }] : [];
+  const reason = emptied === undefined ? "its history is unavailable" : emptied.limitation;
+  const unchecked = reason === undefined ? [] : [{ region: facts.cluster, reason }];
   return {
     hurt: { ...tallyOf(facts.cluster, byCause), isWhole },
     emptied: { ...summariseEmptied(apps.sort(byUrgency)), isWhole: emptied?.isWhole ?? true, unchecked },

@@ -29,6 +29,7 @@ const LABELS: Readonly<Record<Severity, string>> = {
   warning: pc.yellow("warning"),
   note: pc.yellow("note   "),
 };
+const OLD_ROUTER = { region: "this fleet", reason: "the router that answered runs an older release" };
 const INDENT = " ".repeat("warning  ".length);
 
 export function addStatus(program: Command): void {
@@ -58,10 +59,11 @@ async function status(options: StatusFlags): Promise<void> {
       clusters.filter((it) => it.standalone !== true).map(rowOf),
     );
     const healthy = findings.length === 0 ? `${pc.green("The fleet is healthy.")}\n` : "";
+    const ofRouter = hurt === undefined ? [] : (hurt.emptied?.unchecked ?? [OLD_ROUTER]);
     // A region that does not answer has a finding of its own.
-    const unchecked = [hurt, ...seen.map(({ facts }) => facts)]
-      .flatMap((it) => it?.emptied?.unchecked ?? [])
-      .filter(({ region }) => !all.some(({ name, cluster }) => name === "lost-region" && cluster === region));
+    const unchecked = [...ofRouter, ...seen.flatMap(({ facts }) => facts.emptied?.unchecked ?? [])].filter(
+      ({ region }) => !all.some(({ name, cluster }) => name === "lost-region" && cluster === region),
+    );
     const limits = unchecked.length === 0 ? "" : `${pc.dim(`${uncheckedText(unchecked)}.`)}\n`;
     return [linesOf(true), table, linesOf(false), healthy + limits].filter((part) => part !== "").join("\n");
   });

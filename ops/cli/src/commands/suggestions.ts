@@ -13,8 +13,8 @@ export function onSameFleet(command: string, { fleet, addr }: FleetFlags, env = 
   const [flag, value, inherited] =
     fleet === undefined ? ["--addr", addr, env["PATINA_ADDR"]] : ["--fleet", fleet, env["PATINA_FLEET"]];
   if (value === undefined || value === inherited || !ON_FLEET.test(command)) return command;
-  // Everything after a bare `--` is an argument.
-  return command.replace(/(?<=^[^'"]*)(?= -- )|$/, () => ` ${flag} ${shellWord(value)}`);
+  // Everything after a bare `--` is an argument, and after `>` a file.
+  return command.replace(/(?<=^[^'"]*)(?= -- | > )|$/, () => ` ${flag} ${shellWord(value)}`);
 }
 
 /** The same for each command between backticks. */

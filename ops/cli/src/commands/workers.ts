@@ -112,7 +112,8 @@ async function drain(name: string | undefined, options: DrainFlags): Promise<voi
   if (worker === undefined) return drainSelf(options);
   const fleet = await fleetOf(options);
   const { client, path, region, apps = [] } = await findWorker(fleet, worker, options);
-  const effect = await effectOf(async () => findFleetAgent(fleet), apps, { region, worker });
+  // Without routers, a worker can still check the apps that have other machines in its region.
+  const effect = await effectOf(async () => findFleetAgent(fleet).catch(() => client), apps, { region, worker });
   if (options.dryRun === true) return printEffect(options, { region, worker }, effect);
   await announce(options, { region, worker }, effect);
   const state = await drainWith(async (how) => client.call(API.drainWorker, { path, ...how }), options);

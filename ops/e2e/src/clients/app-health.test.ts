@@ -82,9 +82,10 @@ test("after a wrong DELETE, the commands that `status` suggests bring the app ba
     .toMatch(/^note +2 apps lost their last endpoint.*: f \(1 machine deleted .*\), a \(/);
   const explained = await runSuggested(fleet, screen, "apps explain");
   expect(explained).toMatch(/^f has no endpoints: 1 machine deleted in iad[^]* deleted +10\.0\.0\.1:80/);
-  expect(await undoAsSuggested(fleet, explained)).toContain("1 row written");
   const emptied = async () => fleet.client("global-1").call(API.listAppHealth, { query: { health: "emptied" } });
-  await expect.poll(emptied, SOON).toMatchObject({ apps: [{ app: "a", emptied: { deleted: 1 } }] });
+  expect(await emptied()).toMatchObject({ apps: [{ app: "f", emptied: { deleted: 1 } }, { app: "a" }] });
+  expect(await undoAsSuggested(fleet, explained)).toContain("6 rows written");
+  await expect.poll(emptied, SOON).toMatchObject({ apps: [] });
   await worker.client.transact(["DELETE FROM machines"]);
 }, 120_000);
 

@@ -151,8 +151,7 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
       await expectScreen("deleted-app", /patina apps explain vision/);
       const explained = await runSuggested(fleet, screen, "apps explain");
       expect(explained).toMatch(/^vision has no endpoints: 1 machine deleted in iad/);
-      expect(await undoAsSuggested(fleet, explained)).toContain("1 row written");
-      expect(await undoAsSuggested(fleet, explained.replace(/ --where ".*"/, ""))).toContain("2 rows written");
+      expect(await undoAsSuggested(fleet, explained)).toContain("3 rows written");
     });
   });
 
@@ -171,6 +170,7 @@ describe("on call", { ...needs("chromium"), timeout: 300_000 }, () => {
       expect(explained).toMatch(/127\.0\.0\.1:9 +iad-2 +nothing[^]*address changed .* → 127\.0\.0\.1:9/);
       await undoAsSuggested(fleet, explained);
     });
+    await expect.poll(async () => outputOf(fleet.patina("apps", "explain", "vision")), SOON).not.toContain("undo");
   });
 
   test("all routers are frozen", async () => {

@@ -91,6 +91,7 @@ export const healthRoutes = declare({
       z.object({
         apps: z.array(emptiedApp()).describe(`Up to ${EMPTIED_APPS_MAX} apps.`),
         isWhole: z.boolean().describe("False beyond that limit, or if there were too many changes to read."),
+        limitation: z.string().optional().describe("Why the history cannot show every such app."),
         coveredMs: z.number().describe("How much of the 15 minutes this agent's history covers."),
       }),
     ),

@@ -60,13 +60,15 @@ export const regionalHistory: Feature<RegionalContext, typeof sections> = {
 
 function addEmptiedRoute({ routes, endpointRules, view }: RegionalContext, ask: AskJournal): void {
   const options = { startedState: startedStateOf(endpointRules), isInDemand: (app: string) => view.isFollowed(app) };
+  const unrecorded = Object.keys(endpointRules.only).find((column) => column.toLowerCase() !== "state");
+  const limitation = unrecorded && `endpoints.only uses the column ${unrecorded}, which the history does not record`;
   // A damaged journal is replaced by a new one, which is read from its beginning.
   const finders = new WeakMap<HistoryJournal, EmptiedAppFinder>();
   serve(routes, API.listEmptiedApps, async () =>
     ask(async (journal) => {
       const finder = finders.get(journal) ?? new EmptiedAppFinder(journal, options);
       finders.set(journal, finder);
-      return finder.find(Math.floor(witnessedMsOf(systemNow())));
+      return { ...(await finder.find(Math.floor(witnessedMsOf(systemNow())))), limitation };
     }),
   );
 }

@@ -28,7 +28,11 @@ export function watchDownApps(daemon: Daemon, count: () => number | undefined): 
 export function countAfterScrapes(source: FleetSource): () => number | undefined {
   const isSilent = async (region: string): Promise<boolean> => source.agents.isLost(region);
   const apps = lazy(async () => new (await import("./fleet-apps.js")).FleetApps({ ...source, isSilent }));
-  const counted = new Latest(async () => (await (await apps()).hurt(RECENT_MS)).down.count, COUNT_EVERY_MS);
+  const counted = new Latest(async () => {
+    const { down, uncounted } = await (await apps()).hurt(RECENT_MS);
+    // Zero would claim that no app is down.
+    return down.count === 0 && uncounted.length > 0 ? undefined : down.count;
+  }, COUNT_EVERY_MS);
   return () => {
     if (source.index.isLoaded) void counted.refresh(0);
     return counted.ageMs < REPORTED_FOR_MS ? counted.last?.value : undefined;

@@ -61,6 +61,8 @@ export class FleetEmptied {
         unchecked.push({ region, reason });
         continue;
       }
+      const { limitation } = answer.last.value;
+      if (limitation !== undefined) unchecked.push({ region, reason: limitation });
       isWhole &&= answer.last.value.isWhole;
       await inTurns(answer.last.value.apps, (it) => {
         const before = reported.get(it.app);

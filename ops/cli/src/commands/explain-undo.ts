@@ -1,0 +1,142 @@
+/** Finds the change that last disrupted an app in one region, and the way to revert it. */
+import { printable } from "@patina/base";
+import {
+  countEffect,
+  defaultEndpointRules,
+  DEPLOY_PAUSE_MS,
+  effectOnEndpoint,
+  type HistoryChange,
+  lastDisruption,
+  NONE_CHANGED,
+  startedStateOf,
+  WORKER_SOURCES,
+} from "@patina/endpoints";
+import { ago, changedText, duration } from "@patina/health";
+import type { Explained } from "./explain-facts.js";
+import { sqlWord } from "./suggestions.js";
+
+export interface NextStep {
+  readonly advice: string;
+  readonly command?: string;
+}
+
+/** Changes that took endpoints away, or gave them new addresses. */
+export interface Disruption {
+  readonly text: string;
+  /** It is worth mentioning even if the app still has endpoints. */
+  readonly isSuspect: boolean;
+  readonly undo: NextStep;
+}
+
+/** An older change is unlikely to be the reason for the question, and the region may soon forget the times of its deletions. */
+const RECENT_MS = 3_600_000;
+/** By default, a checkpoint is taken every ten seconds. */
+const CHECKPOINTED_WITHIN_MS = 15_000;
+
+export function disruptionIn(
+  facts: Pick<Explained, "app" | "history">,
+  { region, says }: Explained["regions"][number],
+  nowMs: number,
+): Disruption | undefined {
+  // Agents of 0.4.0 do not send their rule.
+  const started =
+    says?.started_state === undefined ? startedStateOf(defaultEndpointRules) : (says.started_state ?? undefined);
+  const changes = facts.history.changes.filter((it) => it.region === region);
+  // A registrar stops a machine whose check fails. That is a fault of the service, which no undo repairs.
+  const failing = new Set(says?.not_passing_machines?.flatMap(({ id, cause }) => (cause === "failed-check" ? id : [])));
+  const run = lastDisruption(changes, started);
+  const [last, first] = [run[0], run.at(-1)];
+  if (last === undefined || first === undefined || failing.has(last.id)) return undefined;
+
+  const machines = run.reduce((sum, it) => countEffect(sum, effectOnEndpoint(it, started)), NONE_CHANGED);
+  const agoMs = nowMs - Date.parse(last.at);
+  const isCutOff = facts.history.more && first === changes.at(-1);
+  const spanMs = Date.parse(last.at) - Date.parse(first.at);
+  const when = spanMs < 1000 ? ago(agoMs) : `over ${duration(spanMs)}, until ${ago(agoMs)}`;
+  const text = `${isCutOff ? "at least " : ""}${changedText(machines)} in ${region} ${when}`;
+  const isRoutine = machines.addressChanged > 0 ? isRevert(last, changes) : isReplaced(facts, run, started);
+
+  const [flags, scope] = selectionOf(run, changes, whereFlag(facts.app, says?.app_column), agoMs <= RECENT_MS);
+  const earlier = changes.find(({ at }) => at < first.at);
+  const managed = managerAdvice(last);
+  const lines = [
+    `If the last change (${text}) was a mistake, ${managed ?? "preview its undo"}.`,
+    managed === undefined
+      ? "An undo restores rows, and does not start machines."
+      : "An undo skips these rows while that program is running. If it has exited, preview the undo.",
+    scope,
+    Date.parse(first.at) - Date.parse(earlier?.at ?? "") < CHECKPOINTED_WITHIN_MS &&
+      "The app also changed a few seconds earlier. The checkpoint may lack that change, so check the addresses in the preview.",
+    isCutOff && "The history is too long to show when the change began, so you may need an earlier --to.",
+  ];
+  // The checkpoint must be older than the first change.
+  const to = new Date(Date.parse(first.at) - 1).toISOString();
+  const command = `patina region undo --region ${region} --to ${to}${flags} --dry-run`;
+  return {
+    text,
+    isSuspect: agoMs <= RECENT_MS && !isRoutine,
+    undo: { advice: lines.filter(Boolean).join("\n"), command },
+  };
+}
+
+/** The flags that select the rows to undo, and a sentence on what they cover. */
+function selectionOf(
+  run: readonly HistoryChange[],
+  changes: readonly HistoryChange[],
+  where: string,
+  isRecent: boolean,
+): readonly [flags: string, scope: string] {
+  const ids = new Set(run.map(({ id }) => id));
+  const newest = changes.find(({ id }) => ids.has(id));
+  const until = ` --until ${newest?.at}`;
+  if (where === "")
+    return [until, "It covers every app that changed at the same time, so add --where if the preview shows too much."];
+  // One wrong DELETE usually hits many apps, and those that keep some machines show no other sign of it.
+  if (isRecent && run.every(({ at, to }) => to === null && at === newest?.at))
+    return [until, `It covers every app that this write changed. To limit it, add${where}.`];
+  // The history misses writes to other columns, such as a scheduler's timestamp, and --until would leave such rows alone.
+  if (newest === changes[0])
+    return [where, `To include other apps that changed at the same time, replace --where with${until}.`];
+  return [until + where, "To include other apps that changed at the same time, leave out --where."];
+}
+
+/** A rolling deploy adds machines to the region before it removes the old ones, and a move adds the same machine to another region. */
+function isReplaced(
+  { history }: Pick<Explained, "history">,
+  run: readonly HistoryChange[],
+  started: string | undefined,
+): boolean {
+  const ids = new Set(run.map(({ id }) => id));
+  const { region, at = "" } = run.at(-1) ?? {};
+  return history.changes
+    .filter((it) => Math.abs(Date.parse(it.at) - Date.parse(at)) <= DEPLOY_PAUSE_MS)
+    .filter((it) => (it.region === region ? !ids.has(it.id) : ids.has(it.id)))
+    .some((it) => effectOnEndpoint(it, started) === "added");
+}
+
+/** Whether the change gave the machine back the address that it had before its recent changes, as an undo does. */
+function isRevert(change: HistoryChange, changes: readonly HistoryChange[]): boolean {
+  const sinceMs = Date.parse(change.at) - RECENT_MS;
+  const earliest = changes.findLast(
+    ({ id, at, from }) => id === change.id && from !== null && Date.parse(at) >= sinceMs,
+  );
+  return earliest?.from?.address === change.to?.address;
+}
+
+/** Empty if the region's tables name their apps in different columns. */
+function whereFlag(app: string, column: string | undefined): string {
+  if (column === undefined) return "";
+  return ` --where ${sqlWord(`${column === "app" ? column : `[${column}]`} = '${app.replaceAll("'", "''")}'`)}`;
+}
+
+/** The ids of a registrar's or scheduler's rows begin with `WORKER/NAME/`, and those of pods with `k8s/CLUSTER/`. */
+function managerAdvice({ id, from }: HistoryChange): string | undefined {
+  const worker = from?.worker ?? "";
+  if (worker === "")
+    return id.startsWith("k8s/") ? "roll it back in Kubernetes, from where a registrar copies the pods" : undefined;
+  const [source = "", rest] = id.slice(worker.length + 1).split("/");
+  if (!id.startsWith(`${worker}/`) || rest === undefined) return undefined;
+  return WORKER_SOURCES.includes(source)
+    ? `restore the service on ${printable(worker)}, whose registrar writes these rows (source: ${source})`
+    : `deploy again through the scheduler that holds the lease ${printable(source)} on ${printable(worker)}`;
+}

@@ -170,6 +170,8 @@ function instanceOf({ Node, Service, Checks }: Entry, host: string): Instance {
     address: formatAddress(host, Service.Port || defaultPort(Service.Ports)),
     tags: (Service.Tags ?? []).filter((tag) => !isReservedTag(tag)).sort(),
     weight: Service.Weights?.Passing ?? 1,
+    meta: Service.Meta ?? {},
+    isNodeDown: Checks.some(({ CheckID, Status }) => CheckID === "serfHealth" && Status === "critical"),
     failure: worst && { status: worst.Status, text: `${worst.Name}: ${worst.Output || worst.Notes}`.trim() },
   };
 }

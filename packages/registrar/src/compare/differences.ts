@@ -12,6 +12,8 @@ export interface Instance {
   /** Sorted. */
   readonly tags: readonly string[];
   readonly weight: number;
+  readonly meta: Readonly<Record<string, string>>;
+  readonly isNodeDown: boolean;
   /** The worst of its checks. Undefined while all pass. */
   readonly failure: { readonly status: string; readonly text: string } | undefined;
 }
@@ -23,7 +25,7 @@ export interface Difference {
   readonly service: string;
   readonly node: string;
   readonly id: string;
-  readonly field: "passing" | "name" | "address" | "tags" | "weight" | "unsupported" | "hidden";
+  readonly field: "passing" | "name" | "address" | "tags" | "weight" | "meta" | "unsupported" | "hidden";
   readonly consul: string;
   readonly patina: string;
   readonly reason: string;
@@ -59,7 +61,9 @@ export function differencesOf(
   const ofConsul = consul.flatMap((theirs) => {
     const ours = partners.get(theirs);
     if (ours !== undefined) return between(theirs, ours);
-    return isUsed(theirs) ? differing(theirs, "passing", [statusOf(theirs), "absent"], whyAbsent(theirs, workers)) : [];
+    // A failing instance would still be absent after it recovers. However, Consul lists a terminated node for days.
+    if (theirs.isNodeDown) return [];
+    return differing(theirs, "passing", [statusOf(theirs), "absent"], whyAbsent(theirs, workers));
   });
   const nodes = new Map(consul.map(({ service, id, node }) => [`${service} ${id}`, node]));
   const ofPatina = [...unpaired].flatMap((it) =>
@@ -97,20 +101,40 @@ function otherSpellings(patina: readonly Instance[]): Difference[] {
   return patina.flatMap((it) => differing(it, "name", [usual.get(it.service) ?? "", it.spelling], why));
 }
 
-function between(theirs: Instance, ours: Instance): Difference[] {
+function inHealth(theirs: Instance, ours: Instance): Difference[] {
   const statuses = [statusOf(theirs), statusOf(ours)] as const;
-  // A warning in Consul and a stopped machine are what --only-passing asks for.
-  if (ours.failure !== undefined)
-    return statuses[0] === "warning" ? [] : differing(theirs, "passing", statuses, ours.failure.text);
-  if (theirs.failure?.status === "warning")
-    return differing(theirs, "passing", statuses, "a check warns, and its registrar lacks --only-passing");
-  if (theirs.failure !== undefined) return differing(theirs, "passing", statuses, `in Consul, ${theirs.failure.text}`);
+  if (statuses[0] !== "warning")
+    return differing(theirs, "passing", statuses, ours.failure?.text ?? `in Consul, ${theirs.failure?.text}`);
+  // Consul leaves this choice to each client, so either setting of the registrar changes the answer for some of them.
+  const why = isUsed(ours)
+    ? "Consul's ?passing leaves it out, but its registrar lacks --only-passing"
+    : "Consul's DNS returns it by default, but Patina stops it, as with --only-passing";
+  return differing(theirs, "passing", statuses, why).map((it) => ({ ...it, name: `warning:${it.service}` }));
+}
+
+/** Clients filter and route by metadata. Keys that only Patina has, such as `region`, do not count. */
+function inMeta(theirs: Instance, ours: Instance): Difference[] {
+  const key = Object.keys(theirs.meta).find((it) => theirs.meta[it] !== ours.meta[it]);
+  if (key === undefined) return [];
+  const textOf = ({ meta }: Instance): string => (Object.hasOwn(meta, key) ? `${key}=${meta[key]}` : "absent");
+  return differing(
+    theirs,
+    "meta",
+    [textOf(theirs), textOf(ours)],
+    `the table machines lacks the column meta, or ${NOT_FOLLOWED}`,
+  );
+}
+
+/** Failing instances are compared too, since they get traffic once they recover. */
+function between(theirs: Instance, ours: Instance): Difference[] {
   const whyTags = `Consul's catalog may override them (enable_tag_override), or ${NOT_FOLLOWED}`;
   const whyAddress = "its worker advertises another address than Consul's node: give the registrar --address";
   return [
+    ...inHealth(theirs, ours),
     ...differing(theirs, "address", [theirs.address, ours.address], whyAddress),
     ...differing(theirs, "tags", [JSON.stringify(theirs.tags), JSON.stringify(ours.tags)], whyTags),
     ...differing(theirs, "weight", [String(theirs.weight), String(ours.weight)], NOT_FOLLOWED),
+    ...inMeta(theirs, ours),
   ];
 }
 

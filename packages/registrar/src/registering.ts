@@ -88,8 +88,11 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
       ?.list()
       .catch(() => undefined);
     if (files !== undefined) health.follow("file", files);
-    const ofRequests = registrars.find(({ source }) => source === agent)?.registrar;
-    const server = await agent?.serve(health, wakeAll, async () => ofRequests?.untilListed());
+    // A request does not wait for Docker, which may be slow to list its containers.
+    const ofRequests = registrars.filter(({ name }) => name !== "docker");
+    const server = await agent?.serve(health, wakeAll, async () => {
+      await Promise.all(ofRequests.map(async ({ registrar }) => registrar.untilListed()));
+    });
     say(`registering for ${node} in ${self.datacenter}, at ${address.host}. The rows stay when this command ends.`);
     await Promise.all(
       registrars.flatMap(({ source, registrar }) => [

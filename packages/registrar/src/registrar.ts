@@ -47,6 +47,8 @@ export class Registrar {
   #unwritten: readonly string[] = [];
   /** The callers of `untilListed`. */
   readonly #waiting = new Set<() => void>();
+  /** A caller has waited in vain since the last successful pass, so further callers do not wait. */
+  #isStalled = false;
   #hasListed = false;
   #woken = new AbortController();
 
@@ -62,13 +64,17 @@ export class Registrar {
   /** Resolves after the next pass, whether it succeeds or fails. */
   async untilListed(): Promise<void> {
     this.wake();
+    if (this.#isStalled) return;
     return new Promise((resolve) => {
       const release = (): void => {
         clearTimeout(timer);
         this.#waiting.delete(release);
         resolve();
       };
-      const timer = setTimeout(release, LISTED_WITHIN_MS);
+      const timer = setTimeout(() => {
+        this.#isStalled = true;
+        release();
+      }, LISTED_WITHIN_MS);
       this.#waiting.add(release);
     });
   }
@@ -89,6 +95,7 @@ export class Registrar {
       let [problems, pauseMs] = [new Set<string>(), FULL_PASS_EVERY_MS];
       try {
         problems = new Set(await this.#pass(stop));
+        this.#isStalled = false;
       } catch (thrown) {
         lease.vouch(undefined);
         if (isFatal?.(thrown) === true) throw thrown;
@@ -97,8 +104,6 @@ export class Registrar {
       }
       for (const problem of problems) if (!said.has(problem)) say(problem, "warning");
       said = problems;
-      // For waiting callers the pause follows the pass, which gives the agent's lists time to follow its rows.
-      if (waiting.length > 0) await delay(GATHER_MS);
       for (const release of waiting) release();
       await delay(pauseMs, undefined, { signal }).catch(() => undefined); // Something has changed.
       if (this.#waiting.size === 0) await delay(GATHER_MS);

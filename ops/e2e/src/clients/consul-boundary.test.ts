@@ -1,5 +1,7 @@
 /** Sends each entry of the table of Consul's API to a real agent and its registrar. An entry without a sample fails. */
 import { Resolver } from "node:dns/promises";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { must } from "@patina/base";
 import { BOUNDARY, type Entries, type Entry, readService } from "@patina/consul-protocol";
 import { freePorts } from "@patina/security/testing";
@@ -33,7 +35,8 @@ beforeAll(async () => {
   worker = fleet.host("iad-1");
   const address = `127.0.0.1:${await freePorts(1)}`;
   const args = ["register", "--agent", `unix:${worker.socket}`, "--state", fleet.dir, "--consul", address];
-  registrar = startProgram(process.execPath, [PATINA, ...args]);
+  mkdirSync(join(fleet.dir, "services"));
+  registrar = startProgram(process.execPath, [PATINA, ...args, "--services", join(fleet.dir, "services")]);
   at.registrar = `http://${address}`;
   at.worker = withoutTls(worker.consul);
   at.router = withoutTls(fleet.host("global-1").consul);
@@ -108,6 +111,23 @@ test("a lookup shows a change that was just acknowledged", async () => {
   };
   // The registrar's wait is limited, so a busy computer may need another round. Without that wait, no round is right.
   await expect.poll(round).toEqual([1, 0, 1, 0]);
+});
+
+test("the worker's listener shows maintenance of a file's service as soon as it is acknowledged", async () => {
+  const file = join(fleet.dir, "services", "filed.json");
+  const count = async (): Promise<number> => (await ids("health/service/filed?passing", at.worker)).length;
+  writeFileSync(file, JSON.stringify({ service: { name: "filed", port: 1 } }));
+  const round = async (): Promise<string> => {
+    let counts = "";
+    for (let step = 0; step < 10; step++) {
+      await put(`maintenance?enable=${step % 2 === 0}`);
+      counts += await count();
+    }
+    return counts;
+  };
+  await expect.poll(round).toBe("0101010101");
+  rmSync(file);
+  await expect.poll(count).toBe(0);
 });
 
 test("a registration is taken while the agent does not answer", async () => {

@@ -27,6 +27,8 @@ const SLOW_MS = 20;
 const REST_MAX_MS = 10_000;
 /** Changes are collected for this long, so that a deploy does not wake clients for each machine. */
 const GATHER_MS = 10;
+/** Beyond this number, the apps that expired longest ago may reuse a slow answer again. */
+const EXPIRED_APPS_MAX = 1000;
 const ANY_APP = Symbol("any app");
 
 export interface Question {
@@ -68,6 +70,8 @@ export class Answers {
     maxSize: defaultConsulLimits.cacheBytesMax,
     sizeCalculation: ({ bytes }, key) => bytes + key.length + 200,
   });
+  /** By app, the oldest version that an answer may have. */
+  readonly #leastVersions = new LRUCache<string, number>({ max: EXPIRED_APPS_MAX });
   readonly #waiting = new Shares<AbortController>();
   #waits = 0;
 
@@ -83,6 +87,11 @@ export class Answers {
   /** Consul's names ignore case. Looked up for each answer, since an app of another spelling may come or go. */
   appOf({ service }: Question): string | undefined {
     return service === undefined ? undefined : this.#catalog.appNamed(service);
+  }
+
+  /** The next answers about this app show its current state, even if they are slow to compute. */
+  expire(app: string): void {
+    this.#leastVersions.set(app, this.#catalog.version(app));
   }
 
   now(question: Question): Answer {
@@ -146,7 +155,8 @@ export class Answers {
     const [version, before] = [this.#catalog.version(app), this.#kept.get(question.key)];
     if (before?.version === version && before.app === app) return before;
     const beganMs = this.#monotonicMs();
-    if (before !== undefined && beganMs < before.restsUntilMs) return before;
+    const leastVersion = app === undefined ? 0 : (this.#leastVersions.peek(app) ?? 0);
+    if (before !== undefined && beganMs < before.restsUntilMs && before.version >= leastVersion) return before;
     const bare = JSON.stringify(question.compute(app));
     const withIndex = (index: number): Answer => {
       const text = bare.replaceAll('"ModifyIndex":0', `"ModifyIndex":${index}`);

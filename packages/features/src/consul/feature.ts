@@ -9,6 +9,7 @@ import type { GlobalContext, RegionalContext } from "../context.js";
 import { lazy } from "../on-demand.js";
 import { Answers } from "./answers.js";
 import { KEY_WARNING, keyWarner } from "./key-reads.js";
+import { OwnRegistrations } from "./own-registrations.js";
 import type { CatalogApi } from "./questions.js";
 
 export { defaultConsulLimits } from "./answers.js";
@@ -57,12 +58,21 @@ function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
   const { catalog, source, untilLoaded } = followCatalog();
   const { cluster, gossip, worker = daemon.nodeId } = daemon.config;
   const host = new URL(daemon.apiUrl).hostname.replaceAll(/[[\]]/g, "");
+  const self = { datacenter: cluster.name, node: worker, host };
+  const answers = new Answers(catalog, () => systemNow().monotonicMs);
+  const registrations = new OwnRegistrations(catalog, answers, self);
+  daemon.onEvent((event) => {
+    if (event.kind === "changed" && event.source === "local") registrations.note(event.rows);
+  });
   return {
     catalog,
     untilLoaded,
-    follow: ({ service }) => (service === undefined ? undefined : source.follow?.(catalog.appNamed(service))),
-    answers: new Answers(catalog, () => systemNow().monotonicMs),
-    self: { datacenter: cluster.name, node: worker, host },
+    follow: ({ service }) => {
+      const borrowing = service === undefined ? undefined : source.follow?.(catalog.appNamed(service));
+      return registrations.pending(service)?.then(async () => borrowing) ?? borrowing;
+    },
+    answers,
+    self,
     ownNode: {
       region: cluster.name,
       worker,

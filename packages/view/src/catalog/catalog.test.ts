@@ -25,6 +25,22 @@ test("regions are loading until their first answer", () => {
   expect([loadingAtFirst, catalog.regions("loading")]).toEqual([["iad", "fra"], []]);
 });
 
+test("a caller can wait until a change has arrived, and gives up on a region that is down", async () => {
+  const counts: number[] = [];
+  fleet.set("down", "fra-1");
+  for (const [region, app] of [
+    ["iad", "a"],
+    ["fra", "c"],
+  ] as const) {
+    fleet.place(region, app, app, "new");
+    catalog.whenCurrent(region, app, 1000, () => counts.push(catalog.machines(app).length));
+  }
+  await fleet.clock.run(500);
+  expect(counts).toEqual([2]);
+  await fleet.clock.run(1000);
+  expect(counts).toEqual([2, 1]);
+});
+
 test("an app that ends while the link changes its agent is removed", async () => {
   expect([catalog.regions("known"), catalog.apps()]).toEqual([
     ["iad", "fra"],

@@ -63,6 +63,8 @@ interface App {
 }
 
 const LOOK_EVERY_MS = 500;
+/** The pause between the questions of `whenCurrent`. */
+const ASK_AGAIN_MS = 5;
 /**
  * A region that is too large would send all its machines again for nothing. The pause is a multiple of the time that they took, so
  * that a slow link stays free for the index.
@@ -156,6 +158,20 @@ export class Catalog {
       ageMs = Math.ceil(Math.max(ageMs, nowMs - sinceMs, behindMs, link.staleness.msAt(nowMs)));
     }
     return ageMs;
+  }
+
+  /** Calls `done` once the region has confirmed that all of the app's changes up to now have arrived, or gives up after `withinMs`. */
+  whenCurrent(region: string, app: string, withinMs: number, done: () => void): void {
+    const { clock } = this.#options;
+    const [link, sinceMs] = [this.#regions.get(region)?.link, clock.monotonicMs()];
+    if (link === undefined) return done();
+    const check = (): void => {
+      const held = link.mirror.get(app);
+      const currentAtMs = held === undefined ? link.mirror.currentAtMs : link.mirror.currentAtOf(held);
+      if (currentAtMs > sinceMs || clock.monotonicMs() - sinceMs >= withinMs) done();
+      else clock.after(ASK_AGAIN_MS, () => link.ask(undefined, check));
+    };
+    check();
   }
 
   /** What the answers lack, in words. */

@@ -34,6 +34,7 @@ export function featureContext({ daemon, routes, rib, files, reloads, borders, r
     index: reloads,
     view: router.view,
     isSwitchedOff: (name) => files.switches.features.some((off) => off === name),
+    onSwitched: (listener) => files.onSwitched(async () => listener()),
     followCatalog: catalogOnDemand(daemon, {
       rules: config.endpointRules,
       keepMs: config.silentKeepMs,

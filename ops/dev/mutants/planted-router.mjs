@@ -105,9 +105,9 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "the DNS keeps its records when the app changes",
-    file: "packages/features/src/dns/responder.ts",
-    from: "seen.isCurrent(nowMs)",
-    to: "seen.madeMs <= nowMs",
+    file: "packages/features/src/dns/name-publisher.ts",
+    from: "seen.dependents.add(name.listener)",
+    to: "seen.dependents.has(name.listener)",
     test: "packages/features/src/dns/names.test.ts",
   },
   {

@@ -29,6 +29,7 @@ export interface RegionalContext extends AgentContext {
   readonly followCatalog: () => FollowedCatalog;
   /** Whether an operator has used `patina switch` on this name. Only routers have switches. */
   readonly isSwitchedOff: (name: string) => boolean;
+  readonly onSwitched?: (listener: () => void) => void;
 }
 
 export interface StandaloneRegion {

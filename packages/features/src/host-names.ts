@@ -7,7 +7,13 @@ import { Shares } from "@patina/base";
 import { type Job, LookupTurns } from "./lookup-turns.js";
 import type { ForOthers } from "./own-name.js";
 
-export type Lookup = (name: string) => Promise<readonly { readonly address: string }[]>;
+/** Whose turn a lookup takes. */
+export interface LookupTurn {
+  readonly app: string;
+  readonly wasSlow: boolean;
+}
+
+export type Lookup = (name: string, turn: LookupTurn) => Promise<readonly { readonly address: string }[]>;
 
 /** Names that are remembered, and so also names that wait for a lookup. Beyond this, the app with the most loses its oldest. */
 const NAMES_MAX = 50_000;
@@ -39,6 +45,13 @@ export interface HostNamesOptions {
   readonly lookup?: Lookup | undefined;
   readonly forOthers?: ForOthers | undefined;
 }
+
+/** Looks a name up for the `HostNames` of another thread, in turn with this thread's own lookups. */
+export const lookUpInTurn: Lookup = async (name, { app, wasSlow }) =>
+  new Promise((resolve, reject) => {
+    const run = async (): Promise<void> => lookup(name, { all: true }).then(resolve, reject);
+    SYSTEM_TURNS.add({ wasSlow, run }, app, !wasSlow);
+  });
 
 export class HostNames {
   readonly #options: HostNamesOptions;
@@ -96,7 +109,7 @@ export class HostNames {
 
   #add(name: string, app: string): Known {
     if (this.#known.size >= NAMES_MAX) this.#forgetOne(app);
-    const run = async (): Promise<void> => this.#look(known);
+    const run = async (payer: string): Promise<void> => this.#look(known, payer);
     const known: Known = { name, addresses: NONE, dueMs: -Infinity, first: undefined, wasSlow: false, run };
     let release = (): void => undefined;
     const over = new Promise<void>((resolve) => (release = resolve));
@@ -112,12 +125,12 @@ export class HostNames {
     return known;
   }
 
-  async #look(known: Known): Promise<void> {
+  async #look(known: Known, app: string): Promise<void> {
     const { encode = (ip) => ip, forOthers, onChanged, nowMs, keepMs } = this.#options;
     const beganMs = nowMs();
     known.dueMs = Infinity;
     try {
-      const resolved = (await this.#lookup(known.name)).map(({ address }) => address);
+      const resolved = (await this.#lookup(known.name, { app, wasSlow: known.wasSlow })).map(({ address }) => address);
       const found = forOthers === undefined ? resolved : await forOthers(known.name, resolved);
       // Resolvers rotate their answers. That is no change.
       const addresses = [...new Set(found.map((address) => encode(address)))].sort().slice(0, ADDRESSES_MAX);

@@ -10,7 +10,7 @@ export interface Job {
   /** Its last run was slow. */
   readonly wasSlow: boolean;
   /** Never rejects. Sets `wasSlow`. */
-  readonly run: () => Promise<void>;
+  readonly run: (app: string) => Promise<void>;
 }
 
 interface Queue {
@@ -63,7 +63,7 @@ export class LookupTurns {
     this.#running++;
     this.#isSlowRunning ||= isSlow;
     this.delete(job);
-    await job.run();
+    await job.run(app);
     queue.isRunning = false;
     queue.wasSlow = job.wasSlow;
     this.#running--;

@@ -27,6 +27,7 @@ export class Entry implements Keeper {
   #regions: ViewSource["regions"] | undefined;
   /** It has had an answer. From then on, an app with endpoints no longer waits for a further region. */
   #hasSettled = false;
+  #dependents: Keeper["dependents"] | undefined;
   readonly #refresh: (entry: Entry) => void;
 
   /** `refresh` has to call `compose`. */
@@ -40,8 +41,15 @@ export class Entry implements Keeper {
   isPresent(seen: Seen, nowMs: number): boolean {
     this.askedMs = nowMs;
     if (this.resting(nowMs) === seen) return true;
+    return seen.recheck(nowMs);
+  }
+
+  tryToRenew(seen: Seen): void {
     if (this.#outdated === seen) this.#refresh(this);
-    return this.seen === seen && nowMs < seen.expiresAtMs;
+  }
+
+  get dependents(): Keeper["dependents"] {
+    return (this.#dependents ??= new Set());
   }
 
   /** The state that callers who poll still get, whatever has changed since. */
@@ -81,9 +89,11 @@ export class Entry implements Keeper {
     this.seen = undefined;
     if (this.need !== "rows" && machineCount(seen.placement) >= RENEWED_MACHINES_MIN) this.#outdated = seen;
     for (const listener of this.listeners ?? []) listener();
+    for (const dependent of this.#dependents ?? []) dependent(false);
   }
 
   end(): void {
     [this.seen, this.#outdated, this.#polled] = [undefined, undefined, undefined];
+    for (const dependent of this.#dependents ?? []) dependent(true);
   }
 }

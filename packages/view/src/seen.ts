@@ -51,6 +51,11 @@ export interface ViewSource {
 export interface Keeper {
   /** Counts as a question. */
   isPresent(seen: Seen, nowMs: number): boolean;
+  /** Composes the app again if `seen` is outdated, and may turn out to be the same. */
+  tryToRenew(seen: Seen): void;
+  readonly seen: Seen | undefined;
+  readonly dependents: Set<(isDropped: boolean) => void>;
+  askedMs: number;
 }
 
 export class Seen implements Composed {
@@ -111,6 +116,30 @@ export class Seen implements Composed {
   /** Whether `View.poll` would give it now. The call counts as a question, so the app stays followed. */
   isCurrent(nowMs: number): boolean {
     return this.#keeper.isPresent(this, nowMs);
+  }
+
+  /** Whether the app has not changed since. Unlike `isCurrent`, this is no question, and makes no exception for large apps. */
+  isLatest(nowMs: number): boolean {
+    return this.#keeper.seen === this && nowMs < this.expiresAtMs;
+  }
+
+  /** Like `isLatest`, but it takes the time to find out whether a change concerned only other columns. */
+  recheck(nowMs: number): boolean {
+    this.#keeper.tryToRenew(this);
+    return this.isLatest(nowMs);
+  }
+
+  /** Keeps the app followed, for a caller that answers from its own copy. */
+  noteAsked(nowMs: number): void {
+    this.#keeper.askedMs = nowMs;
+  }
+
+  /**
+   * Listeners that learn when the app changes or the view drops it. Unlike those of `View.watch`, they do not keep it followed. They
+   * must not ask at once, since the change may be half applied.
+   */
+  get dependents(): Keeper["dependents"] {
+    return this.#keeper.dependents;
   }
 
   /** Takes a later state if only other columns differ, so that the texts that were made of this one stay. */

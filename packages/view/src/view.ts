@@ -41,6 +41,7 @@ export class View {
   #size = 0;
   #sweeps = 0;
   #waiting = 0;
+  #isInBackground = false;
 
   constructor(options: ViewOptions) {
     this.#options = options;
@@ -80,7 +81,8 @@ export class View {
   /** The app as it is known now. Throws `bad-request` for a name that no app can have, and `too-many`. */
   peek(app: string, need: Need = "rows"): Seen {
     const entry = this.#entryOf(app, need);
-    const nowMs = (entry.askedMs = this.#options.clock.monotonicMs());
+    const nowMs = this.#options.clock.monotonicMs();
+    if (!this.#isInBackground) entry.askedMs = nowMs;
     const seen = entry.seen !== undefined && nowMs < entry.seen.expiresAtMs ? entry.seen : this.#compose(entry);
     // Only the other region can tell whether a machine that moves still counts here.
     const isMoving = need === "own" && Object.keys(seen.placement.regions[0]?.moves ?? {}).length > 0;
@@ -89,12 +91,23 @@ export class View {
 
   /** Like `peek`, for callers that ask again and again. A large app that changes all the time may be a moment older. */
   poll(app: string, need: Need): Seen {
+    if (this.#isInBackground) return this.peek(app, need);
     const [entry, nowMs] = [this.#entryOf(app, need), this.#options.clock.monotonicMs()];
     const resting = entry.resting(nowMs);
     if (resting !== undefined) return resting;
     const seen = this.peek(app, need);
     entry.notePolled(seen, nowMs);
     return seen;
+  }
+
+  /** Reads for no caller. Otherwise refreshing a copy would keep a busy app followed for ever, although nobody asks for it. */
+  inBackground<T>(read: () => T): T {
+    this.#isInBackground = true;
+    try {
+      return read();
+    } finally {
+      this.#isInBackground = false;
+    }
   }
 
   /** The app for a caller that ignores case. Undefined until `settled` is done with the name in lower case. */

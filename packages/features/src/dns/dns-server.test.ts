@@ -6,8 +6,7 @@ import { connect, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import * as dns from "dns-packet";
 import { expect, test } from "vitest";
-import type { DnsOptions } from "./dns-server.js";
-import { DOMAIN, machines, questionFor, type Served, Tiers } from "./testing/tiers.js";
+import { type DnsOptions, DOMAIN, machines, questionFor, type Served, Tiers } from "./testing/tiers.js";
 
 /** Gives access to the server's sockets, to cause events that the kernel never causes here. */
 const inside: { datagrams: Datagrams[]; connections: Socket[] } = { datagrams: [], connections: [] };
@@ -25,8 +24,10 @@ function deliver(name: string, port: number): void {
 }
 
 test("ignores a query from port 0", async () => {
-  const { view } = await serve();
+  const served = await serve();
+  const { view } = served;
   deliver("forged", 0);
+  await served.ask("service.consul."); // This follows no app, and any earlier question has been read by now.
   expect(view.size).toBe(0);
 });
 

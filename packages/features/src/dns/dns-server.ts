@@ -1,28 +1,27 @@
 /**
  * Answers DNS queries over UDP and TCP on one port. The number of waiting queries is limited, each message may have one
  * question, and idle connections are closed. An answer that is too large for a datagram has the records that fit, and is
- * marked as truncated, so that the client can ask again over TCP.
+ * marked as truncated, so that the client can ask again over TCP. While the main thread is stalled, no query is answered.
  */
 import type { RemoteInfo } from "node:dgram";
 import type { Socket } from "node:net";
 import { openPort, type Port } from "@patina/api";
-import { AppError } from "@patina/base";
 import { listenError, parseAddress, unmapped } from "@patina/system";
 import { type Query, readQuery } from "./query.js";
 import { CODE, encodeBare, encodeReply } from "./reply.js";
-import { type Arrival, Responder, type ResponderOptions, type Wait } from "./responder.js";
+import { type Arrival, type NameAnswer, Responder, type ResponderOptions } from "./responder.js";
 import { type UdpSocket, UdpSockets } from "./udp-sockets.js";
 import { HEADER_BYTES } from "./wire.js";
 
-export interface DnsOptions extends ResponderOptions {
+export interface DnsOptions extends Omit<ResponderOptions, "onResumed"> {
   readonly address: string;
   /** An internal error has cost an answer; the client asks again. */
   readonly onFault: (thrown: unknown) => void;
 }
 
-/** Queries that wait for a region or a host name. Further ones that would have to wait get SERVFAIL. */
-const WAITING_MAX = 1024;
-/** A name has two readings, each with two spellings, and then host names. A query that would wait more often gets SERVFAIL. */
+/** A query that waits gets SERVFAIL once so many later ones have had to wait. A slow name therefore never keeps another one out. */
+const WAITING_MAX = 10_000;
+/** A query waits for its name and for host names, and again if they change meanwhile. After so many waits it gets SERVFAIL. */
 const WAITS_MAX = 6;
 const CONNECTIONS_MAX = 256;
 const IDLE_MS = 5000;
@@ -35,17 +34,25 @@ interface Caller extends Arrival {
   send(reply: Buffer): void;
 }
 
+interface Asked {
+  readonly query: Query;
+  readonly caller: Caller;
+  readonly waits: number;
+}
+
 export class DnsServer {
   readonly #options: DnsOptions;
   readonly #responder: Responder;
   readonly #datagrams = new UdpSockets((message, from, socket) => this.#onDatagram(message, from, socket));
   #streams: Port | undefined;
-  #waiting = 0;
+  readonly #waiting = new Map<number, Asked>();
+  #lastTicket = 0;
   #isClosed = false;
 
   private constructor(options: DnsOptions) {
     this.#options = options;
-    this.#responder = new Responder(options);
+    const onResumed = (): void => Array.from(this.#waiting.keys()).forEach((ticket) => this.#retry(ticket));
+    this.#responder = new Responder({ ...options, onResumed });
   }
 
   /** Throws `port-in-use` and `config-invalid`. */
@@ -100,39 +107,40 @@ export class DnsServer {
     if (isReply) return; // Answering a reply could loop forever.
     const isQuery = ((message.readUInt8(2) >> 3) & 0x0f) === 0;
     try {
+      const { names } = this.#responder;
+      names.catchUp();
       const query = isQuery ? readQuery(message) : undefined;
-      if (query === undefined) caller.send(encodeBare(message, isQuery ? CODE.FORMERR : CODE.NOTIMP));
-      else this.#answer(query, caller, 0);
+      if (query !== undefined) this.#answer({ query, caller, waits: 0 });
+      else if (!names.isStalled()) caller.send(encodeBare(message, isQuery ? CODE.FORMERR : CODE.NOTIMP));
     } catch (thrown) {
       this.#options.onFault(thrown);
     }
   }
 
-  #answer(query: Query, caller: Caller, waits: number): void {
-    const outcome = this.#responder.respond(query, caller);
+  #answer(asked: Asked, awaited?: NameAnswer): void {
+    const { query, caller, waits } = asked;
+    // Even an error would keep some resolvers from turning to their next server.
+    if (this.#responder.names.isStalled()) return awaited === null ? undefined : void this.#hold(asked);
+    const outcome = this.#responder.respond(query, caller, waits > WAITS_MAX ? null : awaited);
     if (typeof outcome !== "function") return caller.send(encodeReply(query, outcome));
-    const isWaiting = waits < WAITS_MAX && this.#wait(outcome, () => this.#answer(query, caller, waits + 1));
-    if (!isWaiting) caller.send(encodeReply(query, { code: CODE.SERVFAIL }));
+    outcome(this.#retry.bind(this, this.#hold({ query, caller, waits: waits + 1 })));
   }
 
-  /** False if too many queries wait, here or in the view. */
-  #wait(wait: Wait, again: () => void): boolean {
-    if (this.#waiting >= WAITING_MAX) return false;
-    this.#waiting++;
+  /** Returns the query's ticket. */
+  #hold(asked: Asked): number {
+    const ticket = ++this.#lastTicket;
+    this.#waiting.set(ticket, asked);
+    this.#retry(ticket - WAITING_MAX, null);
+    return ticket;
+  }
+
+  #retry(ticket: number, awaited?: NameAnswer): void {
+    const asked = this.#waiting.get(ticket);
+    this.#waiting.delete(ticket);
     try {
-      wait(() => {
-        this.#waiting--;
-        try {
-          if (!this.#isClosed) again();
-        } catch (thrown) {
-          this.#options.onFault(thrown);
-        }
-      });
-      return true;
+      if (asked !== undefined && !this.#isClosed) this.#answer(asked, awaited);
     } catch (thrown) {
-      this.#waiting--;
-      if (thrown instanceof AppError) return false;
-      throw thrown;
+      this.#options.onFault(thrown);
     }
   }
 }

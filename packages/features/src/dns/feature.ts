@@ -6,6 +6,7 @@ import { Counter } from "prom-client";
 import { z } from "zod";
 import type { RegionalContext } from "../context.js";
 import { addressesForOthers } from "../own-name.js";
+import type { DnsThread } from "./dns-thread.js";
 
 /** More addresses would not fit into a datagram, and clients try only a few. */
 const RECORDS_MAX = 16;
@@ -47,19 +48,23 @@ const sections = {
 
 export const dns: Feature<RegionalContext, typeof sections> = {
   sections,
-  async start({ daemon, view, ownRegion, endpointRules, isSwitchedOff }, config) {
-    const leftOut = new Counter({
+  async start({ daemon, view, ownRegion, endpointRules, isSwitchedOff, onSwitched }, config) {
+    let thread: DnsThread | undefined = undefined;
+    new Counter({
       name: "patina_dns_left_out_total",
       help: "Machines for which DNS answers had no room.",
       registers: [daemon.metrics.registry],
+      collect() {
+        this.inc(thread?.takeLeftOut() ?? 0);
+      },
     });
     if (config.dns === undefined) return;
     const { address, domain, ttl_seconds: given } = config.dns;
     const lifetimes = { ttlSeconds: given ?? TTL_SECONDS, consulTtlSeconds: given };
     const { address_column: addressColumn = endpointRules.addressColumn, only = endpointRules.only } = config.dns;
     const defersToConsul = config.dns.other_consul_names === "servfail";
-    const { DnsServer } = await import("./dns-server.js");
-    const server = await DnsServer.start({
+    const { startDnsThread } = await import("./dns-thread.js");
+    thread = await startDnsThread({
       address,
       config: {
         domain,
@@ -73,9 +78,9 @@ export const dns: Feature<RegionalContext, typeof sections> = {
       ownRegion,
       forOthers: addressesForOthers(daemon),
       isOff: () => isSwitchedOff("dns"),
-      onLeftOut: (machines) => leftOut.inc(machines),
       onFault: (thrown) => daemon.log.error({ reason: messageOf(thrown) }, "a DNS query was not answered"),
     });
-    daemon.onStop(async () => server.close());
+    onSwitched?.(() => thread.followSwitch());
+    daemon.onStop(async () => thread.close());
   },
 };

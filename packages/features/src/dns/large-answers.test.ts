@@ -5,8 +5,7 @@ import { promisify } from "node:util";
 import { needs, needsLinux } from "@patina/base/testing";
 import type * as dns from "dns-packet";
 import { expect, test } from "vitest";
-import type { DnsOptions } from "./dns-server.js";
-import { dataOf, DOMAIN, machines, type Served, Tiers } from "./testing/tiers.js";
+import { type DnsOptions, dataOf, DOMAIN, machines, type Served, Tiers } from "./testing/tiers.js";
 
 const NAME = "_http._tcp.hello";
 const EDNS = { bytes: 1232 };

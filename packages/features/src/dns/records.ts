@@ -87,8 +87,9 @@ export class Records {
   }
 
   /** Takes over what lookups have found. */
-  refresh(nowMs: number): void {
+  refresh(clock: () => number): void {
     if (this.#named === undefined) return;
+    const nowMs = clock();
     if (this.#hostsEdition === this.#hosts.edition && nowMs < this.#hostsCheckMs) return;
     this.#hostsEdition = this.#hosts.edition;
     this.#hostsCheckMs = nowMs + HOSTS_CHECK_EVERY_MS;

@@ -1,34 +1,23 @@
 /**
- * Turns a query into its reply: addresses if found, NXDOMAIN if absent, SERVFAIL if unknown. A name keeps its records until the view
- * changes, so most replies are ready at once. Only the first questions about an app or a host name wait.
+ * Turns a query into its reply: addresses if found, NXDOMAIN if absent, SERVFAIL if unknown. The main thread sends the meaning of each
+ * asked name and every change of it, so most replies are ready at once. Only new names, new host names and outdated names wait.
  */
-import { AppError } from "@patina/base";
 import { CONSUL_DOMAIN } from "@patina/endpoints";
-import type { Seen, View } from "@patina/view";
-import { LRUCache } from "lru-cache";
+import { HostNames } from "../host-names.js";
 import { Answers } from "./answers.js";
-import { HostNames, type Lookup } from "../host-names.js";
-import type { ForOthers } from "../own-name.js";
-import { Reading } from "./names.js";
+import { type Answered, KnownNames, type KnownNamesOptions } from "./known-names.js";
+import type { SentMeaning } from "./protocol.js";
 import type { Query } from "./query.js";
 import { Records } from "./records.js";
 import { answersAt, CODE, fitting, type Reply, roomFor, type Transport } from "./reply.js";
 import { addressType, type Bytes, CLASS, decodeName, encodeAddress, QUESTION_NAME, record, TYPE } from "./wire.js";
 import { addressIn, type DnsConfig, Zone } from "./zone.js";
 
-export interface ResponderOptions {
+export interface ResponderOptions extends Omit<KnownNamesOptions<Prepared>, "prepare"> {
   readonly config: DnsConfig;
-  readonly view: View;
-  /** The view's clock. */
-  readonly nowMs: () => number;
-  /** At a worker. */
-  readonly ownRegion?: string | undefined;
   readonly isOff: () => boolean;
   /** An answer had no room for so many machines. Another one is likely to have them. */
   readonly onLeftOut: (machines: number) => void;
-  /** Looks up the machines that are registered by host name; by default with this host's resolver. */
-  readonly lookup?: Lookup | undefined;
-  readonly forOthers?: ForOthers;
 }
 
 /** How a query has arrived. */
@@ -39,49 +28,42 @@ export interface Arrival {
   readonly self: string | undefined;
 }
 
-/** Calls `again` when the query is worth another try. Throws `too-many`. */
-export type Wait = (again: () => void) => void;
-
-interface Prepared {
-  readonly grounds: readonly Seen[];
-  readonly regions: View["regions"];
+interface Existing {
+  readonly kind: "exists";
   readonly records: Records;
   readonly zone: Zone;
-  /** By series, the number of its next answer. They outlast changes of the app. */
-  readonly turns: number[];
 }
 
-/**
- * The prepared names may have so many machines together; beyond that, the name that was idle longest is prepared again when it is
- * asked for. Names that do not exist are not kept, so they displace nothing.
- */
-const MACHINES_MAX = 250_000;
-/** A name costs about as much memory as so many machines. */
-const MACHINES_PER_NAME = 4;
+type Prepared = Existing | Exclude<SentMeaning, { kind: "exists" }>;
+
+/** What a query has waited for, if that was the main thread's answer. */
+export type NameAnswer = Answered<Prepared>;
+
+/** Calls `again` when the query is worth another try. */
+type Wait = (again: (awaited?: NameAnswer) => void) => void;
+
 /** Clients ask for A and AAAA in pairs, and again over TCP after a truncated answer. Each such series has turns of its own. */
 const ROTATED_TYPES: readonly number[] = [TYPE.A, TYPE.AAAA, TYPE.SRV, TYPE.ANY];
-/** Begins the key of a name whose case counts. No name begins with it. */
-const EXACT = "\xff";
 
 export class Responder {
+  readonly names: KnownNames<Prepared>;
   readonly #options: ResponderOptions;
   readonly #zone: Zone;
   readonly #consul: Zone;
   readonly #hosts: HostNames;
   readonly #answers: Answers;
-  readonly #prepared = new LRUCache<Bytes, Prepared>({ maxSize: MACHINES_MAX, sizeCalculation: sizeOf });
 
   constructor(options: ResponderOptions) {
-    const { config, nowMs, lookup, forOthers, onLeftOut } = options;
+    const { config, nowMs, onLeftOut } = options;
     this.#options = options;
+    this.names = new KnownNames({ ...options, prepare: (meaning) => this.#prepare(meaning) });
     this.#zone = new Zone(config);
     this.#consul = new Zone({ ...config, domain: CONSUL_DOMAIN, ttlSeconds: config.consulTtlSeconds ?? 0 });
     this.#hosts = new HostNames({
       domain: config.domain,
       keepMs: config.ttlSeconds * 1000,
       nowMs,
-      lookup,
-      forOthers,
+      lookup: this.names.lookup,
       encode: encodeAddress,
     });
     this.#answers = new Answers(config.recordsMax, onLeftOut);
@@ -91,26 +73,24 @@ export class Responder {
     this.#hosts.close();
   }
 
-  respond(query: Query, arrival: Arrival): Reply | Wait {
-    const { view, isOff } = this.#options;
+  respond(query: Query, arrival: Arrival, awaited?: NameAnswer): Reply | Wait {
     if (query.edns !== undefined && query.edns.version > 0) return { code: CODE.BADVERS };
-    if (isOff() || (query.class !== CLASS.IN && query.class !== CLASS.ANY)) return { code: CODE.REFUSED };
-    const nowMs = this.#options.nowMs();
-    const kept = this.#prepared.get(query.lowerName) ?? this.#prepared.get(EXACT + query.name);
-    if (kept?.regions === view.regions && kept.grounds.every((seen) => seen.isCurrent(nowMs)))
-      return this.#answer(query, arrival, kept, nowMs);
-    this.#prepared.delete(query.lowerName);
-    this.#prepared.delete(EXACT + query.name);
-    try {
-      return this.#read(query, arrival, kept?.turns);
-    } catch (thrown) {
-      if (thrown instanceof AppError) return { code: CODE.SERVFAIL }; // The view is full.
-      throw thrown;
-    }
+    if (this.#options.isOff() || (query.class !== CLASS.IN && query.class !== CLASS.ANY)) return { code: CODE.REFUSED };
+    if (awaited === null) return { code: CODE.SERVFAIL };
+    const known = awaited ?? this.names.find(query);
+    return known?.prepared.kind === "exists"
+      ? this.#answer(query, arrival, known.prepared, known.turns)
+      : this.#withoutRecords(query, arrival, known?.prepared.kind);
   }
 
-  #read(query: Query, arrival: Arrival, turns: number[] = []): Reply | Wait {
-    const { view, config, ownRegion, nowMs } = this.#options;
+  #prepare(meaning: SentMeaning): Prepared {
+    if (meaning.kind !== "exists") return meaning;
+    const zone = meaning.isConsulName ? this.#consul : this.#zone;
+    return { kind: "exists", records: new Records(meaning.app, meaning.places, zone, this.#hosts), zone };
+  }
+
+  /** For names that belong to no app, and for those whose `kind` the main thread has yet to tell. */
+  #withoutRecords(query: Query, arrival: Arrival, kind: Prepared["kind"] | undefined): Reply | Wait {
     const name = decodeName(query.name);
     const own = this.#zone.labelsOf(query, name);
     // A machine's own host name may end in `.node.consul`, and is then still the target of its SRV record.
@@ -124,29 +104,19 @@ export class Responder {
       const answers = this.#recordsOf(query, [address], zone);
       return answers.length > 0 ? { code: CODE.NOERROR, answers } : zone.negative(query, CODE.NOERROR);
     }
-    const { meaning, grounds, dependsOnCase } = new Reading({ own, consul }, { view, rules: config.rules, ownRegion });
-    if (meaning.kind === "pending") return (again) => view.settled(meaning.app, again, meaning.need);
-    if (meaning.kind === "unknown") return { code: CODE.SERVFAIL };
-    if (meaning.kind === "unsupported" && config.defersToConsul === true) return { code: CODE.SERVFAIL };
-    if (meaning.kind !== "exists") return zone.negative(query, CODE.NXDOMAIN);
-    const app = grounds.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
-    const records = new Records(app, meaning.places, zone, this.#hosts);
-    const prepared = { grounds, regions: view.regions, records, zone, turns };
-    this.#prepared.set(dependsOnCase ? EXACT + query.name : query.lowerName, prepared);
-    return this.#answer(query, arrival, prepared, nowMs());
+    if (kind === undefined)
+      return (again) =>
+        this.names.ask({ name: query.name, lowerName: query.lowerName, labels: { own, consul } }, again);
+    const isUnknown = kind === "unknown" || (kind === "unsupported" && this.#options.config.defersToConsul === true);
+    return isUnknown ? { code: CODE.SERVFAIL } : zone.negative(query, CODE.NXDOMAIN);
   }
 
-  #answer(
-    query: Query,
-    { transport, client }: Arrival,
-    { records, zone, turns }: Prepared,
-    nowMs: number,
-  ): Reply | Wait {
+  #answer(query: Query, { transport, client }: Arrival, { records, zone }: Existing, turns: number[]): Reply | Wait {
     const typeAt = ROTATED_TYPES.indexOf(query.type);
     if (typeAt < 0) return zone.negative(query, CODE.NOERROR);
     const { lookingUp } = records;
-    if (lookingUp !== undefined) return (again) => void lookingUp.then(again);
-    records.refresh(nowMs);
+    if (lookingUp !== undefined) return (again) => void lookingUp.then(() => again());
+    records.refresh(this.#options.nowMs);
     const series = transport === "datagram" ? typeAt : ROTATED_TYPES.length + typeAt;
     const turn = turns[series] ?? this.#answers.firstTurn();
     turns[series] = turn + 1;
@@ -179,10 +149,4 @@ export class Responder {
       .filter((address) => type === TYPE.ANY || type === addressType(address))
       .map((address) => record(QUESTION_NAME, addressType(address), config.ttlSeconds, address));
   }
-}
-
-/** Counts all machines of the app, since a prepared name keeps their rows in memory. */
-function sizeOf({ grounds }: Prepared): number {
-  const regions = grounds.flatMap(({ placement }) => placement.regions);
-  return regions.reduce((sum, { instances }) => sum + instances.length, MACHINES_PER_NAME);
 }

@@ -1,6 +1,7 @@
 /** A router and a worker in one process, each with its real view and a DNS server on a real port. The regions' machines are in memory. */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { MessageChannel } from "node:worker_threads";
 import { assert, must } from "@patina/base";
 import { defaultEndpointRules } from "@patina/endpoints";
 import {
@@ -32,9 +33,12 @@ import {
 } from "@patina/view";
 import * as dns from "dns-packet";
 import { expect, onTestFinished } from "vitest";
-import { type DnsOptions, DnsServer } from "../dns-server.js";
+import { type DnsOptions as ServerOptions, DnsServer } from "../dns-server.js";
+import { startDnsThread } from "../dns-thread.js";
+import { type MainEndOptions, serveNames } from "../main-end.js";
 
 export const DOMAIN = "patina.internal";
+const THREAD = new URL("../../../dist/dns/dns.worker.js", import.meta.url);
 const HOUR_MS = 3_600_000;
 /** The worker is in the first one. */
 const REGIONS = ["iad", "fra"] as const;
@@ -110,7 +114,7 @@ export class Tiers {
     return serve({ view: this.#router.view, ...options });
   }
 
-  async atWorker(limits: Partial<ViewConfig> = {}): Promise<Served> {
+  async atWorker(limits: Partial<ViewConfig> = {}, options: Partial<DnsOptions> = {}): Promise<Served> {
     const [name] = REGIONS;
     const rows = this.#rows[name];
     const viewConfig = { ...defaultViewConfig, ...limits };
@@ -134,7 +138,7 @@ export class Tiers {
       view.close();
       source.link.close();
     });
-    return serve({ view, ownRegion: name });
+    return serve({ view, ownRegion: name, ...options });
   }
 
   readonly #connectToRouter: Connect<FleetPart> = (api, events) => {
@@ -163,11 +167,11 @@ export interface AskOptions extends dns.Packet {
 export type Answered = dns.DecodedPacket & { readonly rcode: string };
 
 export class Served {
-  readonly server: DnsServer;
+  readonly server: Pick<DnsServer, "close">;
   readonly port: number;
   readonly view: View;
 
-  constructor(server: DnsServer, port: number, view: View) {
+  constructor(server: Served["server"], port: number, view: View) {
     this.server = server;
     this.port = port;
     this.view = view;
@@ -212,18 +216,34 @@ export function machines(count: number, address = (n: number): string => `10.0.0
   return Array.from({ length: count }, (_, i) => address(i + 1));
 }
 
-async function serve(options: Partial<DnsOptions> & Pick<DnsOptions, "view">): Promise<Served> {
+/** The options of both ends. */
+export interface DnsOptions extends Omit<ServerOptions, "port">, Omit<MainEndOptions, "rules"> {
+  /** Runs the server in its real thread. By default both ends share the test's thread, so that it can reach the server's sockets. */
+  readonly inThread?: boolean;
+}
+
+async function serve(given: Partial<DnsOptions> & Pick<DnsOptions, "view">): Promise<Served> {
   const port = await freePorts();
-  const server = await DnsServer.start({
+  const options: DnsOptions = {
     address: `127.0.0.1:${port}`,
     config: { domain: DOMAIN, ttlSeconds: 5, rules: defaultEndpointRules, recordsMax: 16 },
     nowMs: () => clock.monotonicMs(),
+    ownRegion: undefined,
     lookup: async (name) => [{ address: name.replace("host-", "10.1.0.") }],
     isOff: () => false,
     onLeftOut: () => undefined,
     onFault: (thrown) => expect.unreachable(String(thrown)),
-    ...options,
-  });
+    ...given,
+  };
+  const server = await (options.inThread === true
+    ? startDnsThread({ ...options, program: THREAD })
+    : startHere(options));
   onTestFinished(async () => server.close());
   return new Served(server, port, options.view);
+}
+
+async function startHere(options: DnsOptions): Promise<DnsServer> {
+  const { port1, port2 } = new MessageChannel();
+  onTestFinished(serveNames(port1, { ...options, rules: options.config.rules }));
+  return DnsServer.start({ ...options, port: port2 });
 }

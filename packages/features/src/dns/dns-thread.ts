@@ -1,0 +1,55 @@
+/** Starts and stops the DNS thread, from the main thread. */
+import { once } from "node:events";
+import { MessageChannel, Worker } from "node:worker_threads";
+import { AppError } from "@patina/base";
+import { type MainEndOptions, serveNames } from "./main-end.js";
+import type { DnsThreadData, DnsThreadEvent } from "./protocol.js";
+
+export interface DnsThreadOptions extends Omit<MainEndOptions, "rules">, Pick<DnsThreadData, "address" | "config"> {
+  readonly isOff: () => boolean;
+  /** For callers that run from the source, where the thread's compiled file is elsewhere. */
+  readonly program?: URL;
+}
+
+export interface DnsThread {
+  /** Call this when the result of `isOff` may have changed. */
+  followSwitch(): void;
+  /** The machines for which answers have had no room since the last call. */
+  takeLeftOut(): number;
+  close(): Promise<void>;
+}
+
+/** The garbage of a query is short-lived, so a small young generation saves memory and keeps each collection short. */
+const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 3 };
+
+/** Throws `port-in-use` and `config-invalid`. */
+export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThread> {
+  const { address, config, onFault, program = new URL("./dns.worker.js", import.meta.url) } = options;
+  const isOff = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  const leftOut = new BigUint64Array(new SharedArrayBuffer(BigUint64Array.BYTES_PER_ELEMENT));
+  const followSwitch = (): void => void Atomics.store(isOff, 0, Number(options.isOff()));
+  followSwitch();
+
+  const { port1, port2: port } = new MessageChannel();
+  const workerData: DnsThreadData = { address, config, port, isOff, leftOut };
+  // Without a listener for "error", a failed thread ends the process, which its service manager then restarts.
+  const worker = new Worker(program, { workerData, transferList: [port], resourceLimits: RESOURCE_LIMITS });
+  const stopServing = serveNames(port1, { ...options, rules: config.rules });
+  const close = async (): Promise<void> => {
+    await worker.terminate();
+    stopServing();
+  };
+  worker.on("message", (event: DnsThreadEvent) => {
+    if (event.kind === "fault") onFault(event.message);
+  });
+  try {
+    const [event] = (await once(worker, "message")) as [DnsThreadEvent];
+    if (event.kind === "cannot-listen")
+      throw new AppError(event.code, event.message, event.hint === undefined ? {} : { hint: event.hint });
+  } catch (thrown) {
+    await close();
+    throw thrown;
+  }
+  followSwitch();
+  return { followSwitch, takeLeftOut: () => Number(Atomics.exchange(leftOut, 0, 0n)), close };
+}

@@ -1,0 +1,23 @@
+/** The DNS thread. It owns the sockets, and never touches the database or any other file. */
+import { parentPort, workerData } from "node:worker_threads";
+import { asAppError, messageOf } from "@patina/base";
+import { monotonicMs } from "@patina/system";
+import { DnsServer } from "./dns-server.js";
+import type { DnsThreadData, DnsThreadEvent } from "./protocol.js";
+
+const { isOff, leftOut, ...setup } = workerData as DnsThreadData;
+const tell = (event: DnsThreadEvent): void => parentPort?.postMessage(event);
+
+try {
+  await DnsServer.start({
+    ...setup,
+    nowMs: monotonicMs,
+    isOff: () => Atomics.load(isOff, 0) === 1,
+    onLeftOut: (machines) => Atomics.add(leftOut, 0, BigInt(machines)),
+    onFault: (thrown) => tell({ kind: "fault", message: messageOf(thrown) }),
+  });
+  tell({ kind: "listening" });
+} catch (thrown) {
+  const { code, message, hint } = asAppError(thrown);
+  tell({ kind: "cannot-listen", code, message, hint });
+}

@@ -1,0 +1,45 @@
+/** The main thread's end of the channel to the DNS thread. It reads names, looks up host names, and sends a heartbeat. */
+import type { MessagePort } from "node:worker_threads";
+import { everySeconds, type Stop } from "@patina/system";
+import { type Lookup, type LookupTurn, lookUpInTurn } from "../host-names.js";
+import type { ForOthers } from "../own-name.js";
+import { NamePublisher, type PublisherOptions } from "./name-publisher.js";
+import type { ToDnsThread, ToMainThread } from "./protocol.js";
+
+export interface MainEndOptions extends Omit<PublisherOptions, "send"> {
+  /** Looks up the machines that are registered by host name; by default with this host's resolver. */
+  readonly lookup?: Lookup | undefined;
+  readonly forOthers?: ForOthers;
+}
+
+export function serveNames(port: MessagePort, options: MainEndOptions): Stop {
+  const { lookup = lookUpInTurn, forOthers } = options;
+  const send = (message: ToDnsThread): void => port.postMessage(message);
+  const names = new NamePublisher({ ...options, send });
+  // After a long stall, the other overdue timers run first, so the names that they outdate are sent before the heartbeat.
+  const beat = (): void =>
+    void setImmediate(() => {
+      names.flush();
+      send({ kind: "heartbeat" });
+    });
+  const addressesOf = async (host: string, turn: LookupTurn): Promise<readonly string[]> => {
+    const found = (await lookup(host, turn)).map(({ address }) => address);
+    return forOthers?.(host, found) ?? found;
+  };
+  port.on("message", (message: ToMainThread) => {
+    if (message.kind === "question") names.answer(message.question);
+    else if (message.kind === "in-use") names.noteInUse(message.keys);
+    else if (message.kind === "heartbeat-wanted") setTimeout(beat);
+    else {
+      void addressesOf(message.host, message.turn)
+        .catch(() => undefined)
+        .then((addresses) => send({ kind: "addresses", id: message.id, addresses }));
+    }
+  });
+  const stopBeating = everySeconds(1, beat);
+  return () => {
+    stopBeating();
+    names.close();
+    port.close();
+  };
+}

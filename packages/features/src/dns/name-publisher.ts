@@ -1,0 +1,274 @@
+/**
+ * Runs on the main thread, and tells the DNS thread what each asked name means.
+ *
+ * When an app changes, a microtask sends either the new meaning of each of its names, or word that the name is outdated. That happens
+ * before the write is acknowledged, and the DNS thread reads its messages before each query, so no later query gets the old answer.
+ * Outdated names are then refreshed in the background, so that they can be answered while the main thread waits for the disk.
+ */
+import { AppError } from "@patina/base";
+import { defaultViewConfig, type Seen, type View } from "@patina/view";
+import { LRUCache } from "lru-cache";
+import { type Meaning, type NameOptions, Reading } from "./names.js";
+import { exactKey, type NameQuestion, type NameState, type SentMeaning, type ToDnsThread } from "./protocol.js";
+import { RefreshQueue } from "./refresh-queue.js";
+import type { Bytes } from "./wire.js";
+
+export interface PublisherOptions extends NameOptions {
+  /** The view's clock. */
+  readonly nowMs: () => number;
+  readonly send: (message: ToDnsThread) => void;
+  readonly onFault: (thrown: unknown) => void;
+}
+
+/** Existing names may have so many machines together. Beyond that, the name that was idle longest is dropped. */
+const MACHINES_MAX = 250_000;
+/** A name costs about as much memory as so many machines. */
+const MACHINES_PER_NAME = 4;
+/** Resolvers try their search domains first, so absent names are kept too. They have their own limit, and displace no app. */
+const ABSENT_NAMES_MAX = 2000;
+/** Names that wait for a region or a router. Further ones that would have to wait get SERVFAIL. */
+const WAITING_MAX = 1024;
+/** A name has two readings, each with two spellings. A question that would wait more often gets SERVFAIL. */
+const WAITS_MAX = 5;
+/** Larger apps have their own queue, so that refreshing them delays neither a write nor a small app. */
+const SMALL_MACHINES_MAX = 100;
+const SMALL_BUDGET = { share: 0.15, burstMs: 100, itemsPerStep: 32 };
+const LARGE_BUDGET = { share: 0.03, burstMs: 20, itemsPerStep: 1 };
+/** Looking for expired names takes a pass over all that can expire. */
+const EXPIRY_STEP_MS = 50;
+const PENDING_RETRY_MS = 250;
+
+type Pending = Extract<Meaning, { kind: "pending" }>;
+
+interface Published {
+  readonly key: Bytes;
+  readonly question: NameQuestion;
+  readonly grounds: readonly Seen[];
+  readonly regions: View["regions"];
+  readonly machines: number;
+  readonly listener: (isDropped: boolean) => void;
+  askedMs: number;
+  isCurrent: boolean;
+}
+
+export class NamePublisher {
+  readonly #options: PublisherOptions;
+  readonly #existing: LRUCache<Bytes, Published>;
+  readonly #absent: LRUCache<Bytes, Published>;
+  readonly #small: RefreshQueue<Published>;
+  readonly #large: RefreshQueue<Published>;
+  /** Names that have to be read again at a certain time, even if nothing changes. */
+  readonly #expiring = new Map<Published, number>();
+  #nextExpiryMs = Infinity;
+  #regions: View["regions"];
+  #states = new Map<Bytes, NameState | null>();
+  #answers: [Bytes, Bytes | null][] = [];
+  #timer: { readonly handle: NodeJS.Timeout; readonly dueMs: number } | undefined;
+  #waiting = 0;
+  #isFlushDue = false;
+  #isClosed = false;
+
+  constructor(options: PublisherOptions) {
+    this.#options = options;
+    this.#regions = options.view.regions;
+    this.#small = new RefreshQueue(SMALL_BUDGET, options.nowMs);
+    this.#large = new RefreshQueue(LARGE_BUDGET, options.nowMs);
+    const dispose = (name: Published): void => this.#release(name);
+    const sizeCalculation = ({ machines }: Published): number => Math.min(MACHINES_MAX, machines + MACHINES_PER_NAME);
+    this.#existing = new LRUCache({ maxSize: MACHINES_MAX, sizeCalculation, dispose });
+    this.#absent = new LRUCache({ max: ABSENT_NAMES_MAX, dispose });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#timer?.handle);
+    this.#existing.clear();
+    this.#absent.clear();
+  }
+
+  answer(question: NameQuestion, waits = 0): void {
+    if (this.#isClosed) return;
+    let key: Bytes | null = null;
+    try {
+      const found = this.#readForQuery(question);
+      if ("key" in found) key = found.key;
+      else if (waits < WAITS_MAX && this.#waiting < WAITING_MAX) {
+        const again = (): void => {
+          this.#waiting--;
+          this.answer(question, waits + 1);
+        };
+        this.#options.view.settled(found.app, again, found.need);
+        this.#waiting++;
+        return;
+      }
+    } catch (thrown) {
+      this.#report(thrown);
+    }
+    this.#answers.push([question.name, key]);
+    this.#flushSoon();
+  }
+
+  /** Counts as a question about each name, so that the view keeps following its app. */
+  noteInUse(keys: readonly Bytes[]): void {
+    const nowMs = this.#options.nowMs();
+    for (const name of keys.flatMap((key) => this.#find(key) ?? [])) {
+      name.askedMs = nowMs;
+      for (const seen of name.grounds) seen.noteAsked(nowMs);
+    }
+  }
+
+  /** Sends everything that the DNS thread does not know yet. */
+  flush(): void {
+    if (this.#isClosed) return;
+    this.#isFlushDue = true;
+    this.#expire();
+    this.#small.step((name) => this.#refresh(name));
+    if (this.#states.size + this.#answers.length > 0) {
+      this.#options.send({ kind: "names", states: this.#states, answers: this.#answers });
+      [this.#states, this.#answers] = [new Map(), []];
+    }
+    this.#isFlushDue = false;
+    this.#planNextStep();
+  }
+
+  #flushSoon(): void {
+    if (!this.#isFlushDue) queueMicrotask(() => this.flush());
+    this.#isFlushDue = true;
+  }
+
+  #planNextStep(): void {
+    const dueMs = Math.min(this.#small.dueMs, this.#large.dueMs, this.#nextExpiryMs);
+    const afterMs = Math.max(0, dueMs - this.#options.nowMs());
+    // The heartbeat flushes every second, and plans later steps in time.
+    if (afterMs > 1000 || dueMs >= (this.#timer?.dueMs ?? Infinity)) return;
+    clearTimeout(this.#timer?.handle);
+    const step = (): void => {
+      this.#timer = undefined;
+      this.#large.step((name) => this.#refresh(name));
+      this.#flushSoon();
+    };
+    this.#timer = { handle: setTimeout(step, Math.ceil(afterMs)), dueMs };
+  }
+
+  #find(key: Bytes): Published | undefined {
+    return this.#existing.get(key) ?? this.#absent.get(key);
+  }
+
+  #readForQuery(question: NameQuestion): Published | Pending {
+    const nowMs = this.#options.nowMs();
+    const known = this.#find(question.lowerName) ?? this.#find(exactKey(question.name));
+    if (known?.regions !== this.#options.view.regions || !known.grounds.every((seen) => seen.isCurrent(nowMs)))
+      return this.#read(question, known, nowMs);
+    known.askedMs = nowMs;
+    this.#confirm(known);
+    return known;
+  }
+
+  #refresh(name: Published): void {
+    const { view, nowMs } = this.#options;
+    // The view also keeps an app for its other callers, so it does not drop every name that nobody asks for.
+    if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#drop(name);
+    try {
+      if (name.regions === view.regions && name.grounds.every((seen) => seen.recheck(nowMs())))
+        return this.#confirm(name);
+      const found = view.inBackground(() => this.#read(name.question, name, name.askedMs));
+      const isKept = this.#existing.peek(name.key) === name || this.#absent.peek(name.key) === name;
+      if (!("key" in found) && isKept) this.#expireAt(name, nowMs() + PENDING_RETRY_MS);
+    } catch (thrown) {
+      this.#drop(name);
+      this.#report(thrown);
+    }
+  }
+
+  /** Replaces `before` with a new reading. Throws `too-many`. */
+  #read(question: NameQuestion, before: Published | undefined, askedMs: number): Published | Pending {
+    const { meaning, grounds, dependsOnCase } = new Reading(question.labels, this.#options);
+    if (meaning.kind === "pending") return meaning;
+    const app = grounds.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
+    const sent: SentMeaning =
+      meaning.kind === "exists" ? { ...meaning, app, isConsulName: question.labels.own === undefined } : meaning;
+    const name: Published = {
+      // Without routers, `web` may be unknown although `Web` is still known.
+      key: dependsOnCase || meaning.kind === "unknown" ? exactKey(question.name) : question.lowerName,
+      question,
+      grounds,
+      regions: this.#options.view.regions,
+      machines: grounds.flatMap(({ placement }) => placement.regions).reduce((sum, it) => sum + it.instances.length, 0),
+      listener: (isDropped) => (isDropped ? this.#drop(name) : this.#outdate(name)),
+      askedMs,
+      isCurrent: false,
+    };
+    if (before !== undefined) this.#drop(before);
+    this.#drop(name);
+    (meaning.kind === "exists" ? this.#existing : this.#absent).set(name.key, name);
+    for (const seen of grounds) seen.dependents.add(name.listener);
+    this.#states.set(name.key, { meaning: JSON.stringify(sent), isCurrent: false });
+    this.#confirm(name);
+    return name;
+  }
+
+  /** The view gives callers of a very large app the same state for a moment after a change. Such a meaning serves only one question. */
+  #confirm(name: Published): void {
+    const nowMs = this.#options.nowMs();
+    if (!name.grounds.every((seen) => seen.isLatest(nowMs))) return this.#outdate(name);
+    this.#queueOf(name).delete(name);
+    this.#expireAt(name, Math.min(...name.grounds.map(({ expiresAtMs }) => expiresAtMs)));
+    this.#mark(name, true);
+  }
+
+  /** Reads nothing, because the change may be half applied. */
+  #outdate(name: Published): void {
+    this.#queueOf(name).add(name);
+    this.#expiring.delete(name);
+    this.#mark(name, false);
+  }
+
+  #mark(name: Published, isCurrent: boolean): void {
+    if (name.isCurrent !== isCurrent)
+      this.#states.set(name.key, { meaning: this.#states.get(name.key)?.meaning, isCurrent });
+    name.isCurrent = isCurrent;
+    this.#flushSoon();
+  }
+
+  #expireAt(name: Published, atMs: number): void {
+    if (atMs !== Infinity) this.#expiring.set(name, atMs);
+    this.#nextExpiryMs = Math.min(this.#nextExpiryMs, atMs);
+  }
+
+  /** A new region changes how every name is split into an app and a region. */
+  #expire(): void {
+    const [{ regions }, nowMs] = [this.#options.view, this.#options.nowMs()];
+    if (regions !== this.#regions)
+      for (const name of [...this.#existing.values(), ...this.#absent.values()]) this.#outdate(name);
+    this.#regions = regions;
+    if (nowMs < this.#nextExpiryMs) return;
+    let nextMs = Infinity;
+    for (const [name, atMs] of this.#expiring) {
+      if (atMs <= nowMs) this.#outdate(name);
+      else nextMs = Math.min(nextMs, atMs);
+    }
+    this.#nextExpiryMs = Math.max(nextMs, nowMs + EXPIRY_STEP_MS);
+  }
+
+  #queueOf({ machines }: Published): Set<Published> {
+    return (machines > SMALL_MACHINES_MAX ? this.#large : this.#small).items;
+  }
+
+  #drop({ key }: Published): void {
+    this.#existing.delete(key);
+    this.#absent.delete(key);
+  }
+
+  #release(name: Published): void {
+    for (const seen of name.grounds) seen.dependents.delete(name.listener);
+    this.#queueOf(name).delete(name);
+    this.#expiring.delete(name);
+    this.#states.set(name.key, null);
+    this.#flushSoon();
+  }
+
+  /** An `AppError` only says that the view is full. */
+  #report(thrown: unknown): void {
+    if (!(thrown instanceof AppError)) this.#options.onFault(thrown);
+  }
+}

@@ -13,6 +13,7 @@ import { checkpointLargeSuite } from "./suites/checkpoint-large.js";
 import { mergeSuite } from "./suites/merge.js";
 import { openingSuite } from "./suites/opening.js";
 import { disruptionsSuite } from "./suites/disruptions.js";
+import { DNS_CASE_NAMES, dnsSuite } from "./suites/dns/suite.js";
 import { drainSuite } from "./suites/drain.js";
 import { growthSuite } from "./suites/growth.js";
 import { gossipSuite } from "./suites/gossip/suite.js";
@@ -41,6 +42,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["large-map", largeMapSuite],
   ["resolve", resolveSuite],
   ["busy", busySuite],
+  ["dns", dnsSuite],
   ["deploy", deploySuite],
   ["view-memory", viewMemorySuite],
   ["checkpoint-large", checkpointLargeSuite],
@@ -63,6 +65,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
 const ONLY_WHEN_NAMED = [
   "resolve",
   "busy",
+  "dns",
   "deploy",
   "view-memory",
   "large-map",
@@ -82,11 +85,12 @@ const ONLY_WHEN_NAMED = [
   ...scaleParts.keys(),
 ];
 
-const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [--beside COMMIT] [-o table|json]
+const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [--beside COMMIT] [--only CASE,…] [-o table|json]
 
   SUITE     ${[...SUITES.keys()].join(", ")}; when none is named, all but ${ONLY_WHEN_NAMED.join(", ")}
   --quick   small and short: to see that it runs, not to quote from
-  --beside  the commit that beside-release and busy compare with; by default the last release, ${LAST_RELEASE}
+  --beside  the commit that beside-release, busy and dns compare with; by default the last release, ${LAST_RELEASE}
+  --only    some cases of dns: ${DNS_CASE_NAMES.join(", ")}
   -o json   a line of JSON for each figure
 
 Every figure is a median over rounds, beside its peer measured in the same rounds; a ratio says how many times as good
@@ -97,6 +101,7 @@ interface Order {
   readonly suites: readonly string[];
   readonly isQuick: boolean;
   readonly beside: string;
+  readonly only: readonly string[] | undefined;
   readonly isJson: boolean;
   readonly isHelp: boolean;
 }
@@ -109,6 +114,7 @@ function parseOrder(args: readonly string[]): Order {
     options: {
       quick: { type: "boolean", default: false },
       beside: { type: "string" },
+      only: { type: "string" },
       output: { type: "string", short: "o", default: "table" },
       help: { type: "boolean", short: "h", default: false },
     },
@@ -116,20 +122,24 @@ function parseOrder(args: readonly string[]): Order {
   const unknown = positionals.find((name) => !SUITES.has(name));
   if (unknown !== undefined) throw new Error(`there is no suite ${unknown}`);
   if (values.output !== "table" && values.output !== "json") throw new Error(`there is no output ${values.output}`);
+  const only = values.only?.split(",");
+  if (only !== undefined && !positionals.includes("dns")) throw new Error("--only applies to the suite dns");
+  const unknownCase = only?.find((name) => !DNS_CASE_NAMES.includes(name));
+  if (unknownCase !== undefined) throw new Error(`dns has no case ${unknownCase}`);
   const beside = values.beside === undefined ? LAST_RELEASE : commitNamed(values.beside);
   const suites =
     positionals.length > 0
       ? [...new Set(positionals)]
       : [...SUITES.keys()].filter((name) => !ONLY_WHEN_NAMED.includes(name));
-  return { suites, isQuick: values.quick, beside, isJson: values.output === "json", isHelp: values.help };
+  return { suites, isQuick: values.quick, beside, only, isJson: values.output === "json", isHelp: values.help };
 }
 
-async function run({ suites, isQuick, beside, isJson }: Order): Promise<void> {
+async function run({ suites, isQuick, beside, only, isJson }: Order): Promise<void> {
   for (const name of suites) {
     const suite = SUITES.get(name);
     if (suite === undefined) continue;
     if (process.stderr.isTTY) process.stderr.write(`measuring ${name}…\r`);
-    const figures = await withScratch((dir) => suite({ isQuick, beside, dir, rng: new Rng(newSeed()) }));
+    const figures = await withScratch((dir) => suite({ isQuick, beside, only, dir, rng: new Rng(newSeed()) }));
     if (isJson) for (const each of figures) process.stdout.write(`${jsonLine(name, each)}\n`);
     else process.stdout.write(`${table(name, figures)}\n`);
   }

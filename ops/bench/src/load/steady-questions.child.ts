@@ -15,7 +15,10 @@ const WARM_UP_MS = 2000;
 const LOST_AFTER_MS = 5000;
 const CONNECTIONS = 256;
 
-const [{ dns, http, isEcho = false }] = (await once(process, "message")) as [Questions];
+const [{ dns, http, isEcho = false, dnsPerSecond = PER_SECOND.dns, warmUpMs = WARM_UP_MS }] = (await once(
+  process,
+  "message",
+)) as [Questions];
 process.once("disconnect", () => process.exit());
 const nowMs = (): number => Number(machineNs()) / 1e6;
 const latencies: Latencies = { dns: [], http: [] };
@@ -81,10 +84,10 @@ function atRate(perSecond: number, ask: (plannedMs: number) => void): Worker {
 }
 
 const metronomes = [
-  atRate(PER_SECOND.dns, await dnsAsker()),
+  atRate(dnsPerSecond, await dnsAsker()),
   ...(http ? [atRate(PER_SECOND.http, httpAsker(http))] : []),
 ];
-await delay(WARM_UP_MS);
+await delay(warmUpMs);
 countsFromMs = nowMs();
 process.send?.("asking");
 await once(process, "message");

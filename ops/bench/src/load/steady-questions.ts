@@ -8,7 +8,13 @@ export interface Questions {
   readonly http?: { readonly url: string; readonly paths: readonly string[] };
   /** An echo has no records. Any other answer without one counts as lost. */
   readonly isEcho?: boolean;
+  /** Default: 500. */
+  readonly dnsPerSecond?: number;
+  /** How long the first answers are not counted. Default: two seconds. */
+  readonly warmUpMs?: number;
 }
+
+export type Pace = Pick<Questions, "dnsPerSecond" | "warmUpMs">;
 
 /** In ms from the planned time of each question, so that a stalled server cannot slow its questions down. Infinity for a lost one. */
 export type Latencies = Record<"dns" | "http", number[]>;

@@ -8,8 +8,10 @@ export interface SuiteOptions {
   /** An empty directory on the disk to be measured. The caller removes it. */
   readonly dir: string;
   readonly rng: Rng;
-  /** The commit whose programs `beside-release` and `busy` run beside today's. */
+  /** The commit whose programs `beside-release`, `busy` and `dns` run beside today's. */
   readonly beside: string;
+  /** The cases of `dns` to run. Undefined for all of them. */
+  readonly only?: readonly string[] | undefined;
 }
 
 export type Suite = (options: SuiteOptions) => Promise<Figure[]>;

@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { freePorts } from "@patina/security/testing";
 import { withTracedSyncs } from "@patina/testkit";
-import { askedWhile } from "../../load/steady-questions.js";
+import { askedWhile, type Pace } from "../../load/steady-questions.js";
 import { MachinePuts } from "../../machine-puts.js";
 import { type Consul, CONSUL_DOMAIN, startConsul, startConsulClient } from "../../peers/consul.js";
 import { Servers } from "../../peers/servers.js";
@@ -33,15 +33,9 @@ export async function runEcho(dir: string, seconds: number): Promise<Outcome> {
 export async function runConsul(cases: readonly Case[], dir: string, rows: number): Promise<Map<Case, Outcome>> {
   const [servers, clients, outcomes] = [new Servers(), new Servers(), new Map<Case, Outcome>()];
   try {
-    const server = await startConsul(
-      servers,
-      dir,
-      Array.from({ length: rows }, (_, n) => ({ ...machineOf(n), worker: WORKER })),
-    );
+    const server = await startFilledConsul(servers, dir, rows);
     for (const it of cases.filter(({ work }) => WORKS_OF_CONSUL.includes(work))) {
-      const wrap = (command: readonly string[]) =>
-        it.syncMs === 0 ? command : withTracedSyncs(command, join(dir, "syncs"), it.syncMs);
-      outcomes.set(it, await play(it, await startConsulClient(clients, dir, server, wrap), server));
+      outcomes.set(it, await playAtConsul(it, await startClientWithSyncs(clients, dir, server, it.syncMs), server));
       await clients.stop();
     }
     return outcomes;
@@ -50,7 +44,23 @@ export async function runConsul(cases: readonly Case[], dir: string, rows: numbe
   }
 }
 
-async function play(it: Case, client: Consul, server: Consul): Promise<Outcome> {
+export async function startFilledConsul(servers: Servers, dir: string, rows: number): Promise<Consul> {
+  const machines = Array.from({ length: rows }, (_, n) => ({ ...machineOf(n), worker: WORKER }));
+  return startConsul(servers, dir, machines);
+}
+
+export async function startClientWithSyncs(
+  clients: Servers,
+  dir: string,
+  server: Consul,
+  syncMs: number,
+): Promise<Consul> {
+  return startConsulClient(clients, dir, server, (command) =>
+    syncMs === 0 ? command : withTracedSyncs(command, join(dir, "syncs"), syncMs),
+  );
+}
+
+export async function playAtConsul(it: Case, client: Consul, server: Consul, asking: Pace = {}): Promise<Outcome> {
   const pace = { perSecond: WRITES_A_SECOND, seconds: Math.min(it.seconds, SECONDS_MAX) };
   const serviceOf = (n: number) => ({ ID: `changed-${n % CHANGED_SERVICES}`, Port: 1 + n });
   const work = async (): Promise<unknown> => {
@@ -72,5 +82,5 @@ async function play(it: Case, client: Consul, server: Consul): Promise<Outcome> 
     dns: { address: client.dns, names: askedApps.map((app) => `${app}.${CONSUL_DOMAIN}`) },
     http: { url: client.url, paths: askedApps.map((app) => `/v1/health/service/${app}?passing&stale`) },
   };
-  return { ...(await askedWhile(questions, work)), writes: [] };
+  return { ...(await askedWhile({ ...questions, ...asking }, work)), writes: [] };
 }

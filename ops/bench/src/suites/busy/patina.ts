@@ -8,6 +8,7 @@ import { must, type Rng } from "@patina/base";
 import {
   DNS_DOMAIN,
   Fleet,
+  type FleetOptions,
   type Host,
   NO_CREDENTIALS,
   succeeds,
@@ -15,7 +16,7 @@ import {
   untilEqual,
   withTracedSyncs,
 } from "@patina/testkit";
-import { askedWhile } from "../../load/steady-questions.js";
+import { askedWhile, type Pace } from "../../load/steady-questions.js";
 import { MachinePuts } from "../../machine-puts.js";
 import { cpuMsOf } from "../../meters/process-tree.js";
 import { untilQuiet } from "../../meters/quiet.js";
@@ -35,22 +36,22 @@ export interface PatinaOptions {
   readonly rng: Rng;
 }
 
-export async function runPatina(cases: readonly Case[], options: PatinaOptions): Promise<Map<Case, Outcome>> {
-  const { release } = options;
+export function busyFleet(release: string | undefined, workers = 2): FleetOptions {
   const settings = () => ({ ...NO_CREDENTIALS, consul: undefined, prometheus: undefined });
   const made = release === undefined ? {} : { release, madeBy: release };
-  return Fleet.with(
-    { network: "bare", hosts: { global: 1, iad: 2 }, machines: 0, settings, ...made },
-    async (fleet) => {
-      const region = await BusyRegion.fill(fleet, options);
-      const outcomes = new Map<Case, Outcome>();
-      for (const it of cases) outcomes.set(it, await region.play(it));
-      return outcomes;
-    },
-  );
+  return { network: "bare", hosts: { global: 1, iad: workers }, machines: 0, settings, ...made };
 }
 
-class BusyRegion {
+export async function runPatina(cases: readonly Case[], options: PatinaOptions): Promise<Map<Case, Outcome>> {
+  return Fleet.with(busyFleet(options.release), async (fleet) => {
+    const region = await BusyRegion.fill(fleet, options);
+    const outcomes = new Map<Case, Outcome>();
+    for (const it of cases) outcomes.set(it, await region.play(it));
+    return outcomes;
+  });
+}
+
+export class BusyRegion {
   readonly #fleet: Fleet;
   readonly #options: PatinaOptions;
   readonly #asked: Host;
@@ -81,21 +82,40 @@ class BusyRegion {
     return region;
   }
 
-  async play(it: Case): Promise<Outcome> {
-    const asked = this.#asked;
-    await this.#setDisk(it.syncMs);
-    const work = await this.#prepare(it);
+  get asked(): Host {
+    return this.#asked;
+  }
+
+  async untilQuiet(): Promise<void> {
     await untilQuiet(() => cpuMsOf(...this.#fleet.hosts().flatMap((host) => (host.isRunning ? host.pid : []))));
+  }
+
+  /** Transactions with new machines of this worker, in new apps. */
+  newBlocks(count: number, host: Host): object[][] {
+    const from = this.#rows;
+    this.#rows += count * ROWS_PER_TRANSACTION;
+    return Array.from({ length: count }, (_, n) => this.#block(from + n * ROWS_PER_TRANSACTION, host));
+  }
+
+  async play(it: Case): Promise<Outcome> {
+    await this.setDisk(it.syncMs);
+    const work = await this.prepare(it);
+    await this.untilQuiet();
+    return this.askWhile(work);
+  }
+
+  async askWhile(work: () => Promise<number[] | void>, pace: Pace = {}): Promise<Outcome> {
+    const asked = this.#asked;
     const questions = {
       dns: { address: asked.dns, names: askedApps.map((app) => `${app}.${DNS_DOMAIN}`) },
       http: { url: asked.plainApi, paths: askedApps.map(endpointsPath) },
     };
     let writes: number[] | void = undefined;
-    const latencies = await askedWhile(questions, async () => (writes = await work()));
+    const latencies = await askedWhile({ ...questions, ...pace }, async () => (writes = await work()));
     return { ...latencies, writes: writes ?? [] };
   }
 
-  async #prepare({ work, seconds }: Case): Promise<() => Promise<number[] | void>> {
+  async prepare({ work, seconds }: Pick<Case, "work" | "seconds">): Promise<() => Promise<number[] | void>> {
     switch (work) {
       case "none":
         return async () => delay(seconds * 1000);
@@ -128,10 +148,7 @@ class BusyRegion {
 
   #prepareLoad(seconds: number): () => Promise<void> {
     const pace = { perSecond: BULK_TRANSACTIONS_A_SECOND, seconds };
-    const blocks = Array.from({ length: pace.perSecond * seconds }, (_, n) =>
-      this.#block(this.#rows + n * ROWS_PER_TRANSACTION, this.#peer),
-    );
-    this.#rows += blocks.length * ROWS_PER_TRANSACTION;
+    const blocks = this.newBlocks(pace.perSecond * seconds, this.#peer);
     return async () => {
       const writes = await writeSteadily(new MachinePuts(this.#peer.plainApi), pace, (n) => must(blocks[n], "a block"));
       if (writes.includes(Infinity)) throw new Error("a transaction of the bulk load has failed");
@@ -150,7 +167,7 @@ class BusyRegion {
     };
   }
 
-  async #setDisk(syncMs: number): Promise<void> {
+  async setDisk(syncMs: number): Promise<void> {
     if (syncMs === this.#syncMs) return;
     const host = this.#asked;
     await host.kill(); // A stop would take long on a slow disk.

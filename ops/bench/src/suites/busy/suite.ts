@@ -57,7 +57,7 @@ function figuresOf(it: Case, outcome: Outcome, others: ReadonlyMap<string, Reado
 }
 
 /** Times are those of the answers that came. */
-function measuresOf(name: string, { dns, http, writes }: Outcome): Measured[] {
+export function measuresOf(name: string, { dns, http, writes }: Outcome): Measured[] {
   const time = (what: string, all: readonly number[], share: number): Measured[] => {
     const answered = all.filter(Number.isFinite);
     return answered.length === 0

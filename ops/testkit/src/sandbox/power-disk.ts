@@ -2,8 +2,9 @@
  * A real ext4 file system whose power can be cut. The kernel then drops everything that was not synced. It does not imitate a disk that
  * tears or reorders writes.
  */
-import { spawnSync } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
 import {
   closeSync,
   existsSync,
@@ -18,7 +19,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { assert } from "@patina/base";
+import { assert, must } from "@patina/base";
 import { needs, skipBecause, type SkipOptions } from "@patina/base/testing";
 import type { Service } from "../processes/service.js";
 import { until } from "../until.js";
@@ -31,6 +32,16 @@ const SIZE = "512M";
 const MOUNT_OPTIONS = "loop,commit=600,noauto_da_alloc";
 /** `FS_IOC_SHUTDOWN` on standard input, with the flag "do not flush the log". Node has no `ioctl`. */
 const SHUT_DOWN = 'my $flags = pack("L", 2); ioctl(STDIN, 0x8004587D, $flags) or die "$!\\n"';
+/** The disk thaws after this time even if the test hangs, because a process that waits for a frozen disk cannot be killed. */
+const FROZEN_SECONDS_MAX = 30;
+/** `FIFREEZE` on descriptor 3, and `FITHAW` when standard input closes, a signal arrives, or the time is up. */
+const FREEZE = `
+  $SIG{$_} = sub {} for qw(INT TERM HUP PIPE);
+  open(my $dir, "<&=", 3) or die "$!\\n";
+  ioctl($dir, 0xC0045877, 0) or die "$!\\n";
+  syswrite(STDOUT, "frozen");
+  select(my $input = chr(1), undef, undef, ${FROZEN_SECONDS_MAX});
+  ioctl($dir, 0xC0045878, 0) or die "$!\\n";`;
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
 
 /** Skips a test by name without root, loop devices or these programs. Its file needs `.network.` in its name, to run in a sandbox. */
@@ -69,13 +80,36 @@ export class PowerDisk {
 
   /** Every later read or write fails, until `remount`. Throws, and does nothing, unless `dir` is on this image. */
   shutDown(): void {
+    const { status, stderr } = this.#withOwnDirectory((opened) =>
+      spawnSync("perl", ["-e", SHUT_DOWN], { stdio: [opened, "ignore", "pipe"] }),
+    );
+    assert(status === 0, `cannot shut down ${this.#image}: ${String(stderr)}`);
+  }
+
+  /** Every write waits until `work` has finished, as during a snapshot. Throws, and does nothing, unless `dir` is on this image. */
+  async whileFrozen<T>(work: () => Promise<T>): Promise<T> {
+    const holder = this.#withOwnDirectory((opened) =>
+      spawn("perl", ["-e", FREEZE], { stdio: ["pipe", "pipe", "inherit", opened] }),
+    );
+    const exited = once(holder, "exit");
+    try {
+      await Promise.race([once(must(holder.stdout, "a pipe"), "data"), exited]);
+      assert(holder.exitCode === null, `cannot freeze ${this.#image}`);
+      return await work();
+    } finally {
+      holder.stdin?.destroy();
+      await exited;
+      assert(holder.exitCode === 0, `cannot freeze and thaw ${this.#image}`);
+    }
+  }
+
+  #withOwnDirectory<T>(use: (descriptor: number) => T): T {
     const opened = openSync(this.dir, "r");
     try {
-      // On any other directory, this call would shut down one of the computer's own disks.
+      // On any other directory, the caller would shut down or freeze one of the computer's own disks.
       const backing = backingFileOf(opened);
       assert(backing === this.#image, `${this.dir} is on ${backing ?? "no loop device"}, not on ${this.#image}`);
-      const { status, stderr } = spawnSync("perl", ["-e", SHUT_DOWN], { stdio: [opened, "ignore", "pipe"] });
-      assert(status === 0, `cannot shut down ${this.#image}: ${String(stderr)}`);
+      return use(opened);
     } finally {
       closeSync(opened);
     }

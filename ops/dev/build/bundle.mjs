@@ -16,6 +16,14 @@ const ALIAS = { "jsonc-parser": join(root, "node_modules/jsonc-parser/lib/esm/ma
 const ABSENT = ["kerberos"];
 /** Importing one of Patina's modules has no effect, so a command or thread loads only the part of a package that it uses. */
 const TREESHAKE = { moduleSideEffects: [{ test: /\.ts$/, sideEffects: false }] };
+/**
+ * V8 keeps a program's text in memory, with two bytes for every character if a single one is beyond Latin-1. So such characters are
+ * escaped, and documentation comments are left out. Names and line breaks stay.
+ */
+const OUTPUT = {
+  comments: { jsdoc: false, annotation: false },
+  minify: { compress: false, mangle: false, codegen: { removeWhitespace: false, asciiOnly: true } },
+};
 /** The web page includes these. */
 const MANUAL = ["ops/guide", "ops/runbooks"];
 /** Gets the notices and the list of the libraries. */
@@ -57,7 +65,8 @@ async function bundle() {
     if (built.has(source)) return built.get(source);
     const workers = new Map();
     const plugins = [fromSource(), findWorkers(workers), noteModules(modules)];
-    const { output } = await build({ ...shared, input: { [name]: source }, platform: "node", plugins, write: false });
+    const input = { [name]: source };
+    const { output } = await build({ ...shared, input, output: OUTPUT, platform: "node", plugins, write: false });
     const ofWorkers = await Promise.all([...workers].map(async (worker) => filesOf(...worker)));
     built.set(source, [...output, ...ofWorkers.flat()]);
     return built.get(source);

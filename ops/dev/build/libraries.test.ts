@@ -39,6 +39,10 @@ test("every library inside a program is listed, and has a notice", () => {
   expect(titles.filter((title) => !listed.includes(title) || !notices.includes(`\n${title} (`))).toEqual([]);
 });
 
+test.each(["regional", "global"])("the %s agent's text takes one byte of memory for each character", (tier) => {
+  expect(read(`${tier}/bundle/main.js`).match(/[\u0100-\uffff].*/g)).toBeNull();
+});
+
 test.each(["preact", "world-atlas", "sqlite", "hashicorp/hcl"])(
   "%s, which no module's path shows, has a notice",
   (name) => {

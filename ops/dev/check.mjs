@@ -3,7 +3,6 @@
  * only failures print more.
  */
 import { spawn } from "node:child_process";
-import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
@@ -41,13 +40,6 @@ const CHECKS = [
   },
 ];
 
-/** Runs all checks, prints the results, and returns how many passed and failed. */
-export async function check() {
-  const results = await Promise.all(CHECKS.map(runCheck));
-  const failed = results.filter((isPassed) => !isPassed).length;
-  return { passed: results.length - failed, failed };
-}
-
 async function runCheck({ name, fix, command: [tool, ...args] }) {
   const startedAt = performance.now();
   const { code, output } = await run([process.execPath, `node_modules/${tool}`, ...args]);
@@ -70,7 +62,7 @@ function run([file, ...args]) {
   });
 }
 
-if (process.argv[1] !== undefined && resolve(process.argv[1]) === fileURLToPath(import.meta.url)) {
-  const { failed } = await check();
-  process.exitCode = failed === 0 ? 0 : 1;
-}
+const results = await Promise.all(CHECKS.map(runCheck));
+const failed = results.filter((isPassed) => !isPassed).length;
+process.stdout.write(`${results.length - failed} passed, ${failed} failed, 0 skipped\n`);
+process.exitCode = failed === 0 ? 0 : 1;

@@ -3,9 +3,10 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { expect, test } from "vitest";
+import { sized } from "@patina/base/testing";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { runWithin, singleFaultsOf, turnAt, turnOf, TURNS } from "./ci/rotation.mjs";
-import { filesOf, runsAlone } from "./suites.js";
+import { filesOf, runsAlone, SLOW_TESTS } from "./suites.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const filesIn = (...suites: string[]): Set<string> => new Set(suites.flatMap((suite) => filesOf(suite, ROOT).include));
@@ -15,8 +16,36 @@ test("the suites of CI have every file, and so have `npm test` and `npm run proo
   expect(filesIn("quick", "proof")).toEqual(filesIn("all"));
 });
 
-test("`npm test` has the three jobs, and CI always has the upgrade", () => {
+test("for every commit, CI runs the checks, and every file that is not a proof exactly once", () => {
+  const always = [...filesIn("quick"), ...filesIn("fleets")];
+  const withoutProofs = (paths: string[]): string[] => paths.filter((path) => !path.endsWith(".proof.test.ts")).sort();
+  expect(withoutProofs(always)).toEqual(withoutProofs([...filesIn("all")]));
+  // The full build comes first, since SQLite would be compiled again after a quick one.
+  const commands = readFileSync(join(ROOT, ".ci/run"), "utf8").match(/(?<=^stage ".*" )npm (run )?\S+/gm);
+  expect(commands).toEqual([
+    "npm run build",
+    "npm run check",
+    "npm test",
+    "npm run proof:fleets",
+    "npm run proof:turn",
+  ]);
+});
+
+test("the release runs the slow tests as well as the quick ones", () => {
+  expect(filesIn("release")).toEqual(new Set([...filesIn("quick"), ...SLOW_TESTS]));
+  for (const script of ["main", "try-macos"])
+    expect(readFileSync(join(ROOT, `ops/dev/release/${script}.mjs`), "utf8")).toMatch(/PATINA_SUITE\W+release"/);
+});
+
+test.each(["quick", "fleets", "release"])("the suite %s runs tests at their quick size", (suite) => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv("PATINA_SUITE", suite);
+  expect(sized("quick", "full")).toBe("quick");
+});
+
+test("`npm test` has the three jobs and the README's commands, and CI always has the upgrade", () => {
   expect(filesIn("quick")).toContain("ops/e2e/src/setup/three-jobs.test.ts");
+  expect(filesIn("quick")).toContain("ops/e2e/src/setup/dev-fleet.test.ts");
   expect(filesIn("fleets")).toContain("ops/e2e/src/hosts/upgrade.proof.test.ts");
 });
 
@@ -52,9 +81,10 @@ test("the last turn still has a case of the table of single faults, and no turn 
   expect(casesOf(1).length).toBeLessThanOrEqual(2);
 });
 
+const run = (stages: string) =>
+  spawnSync("bash", ["-c", `source ops/dev/ci/stages.sh; ${stages}; report`], { cwd: ROOT, encoding: "utf8" });
+
 test("CI runs the stages after a failed one, and ends with what has failed", () => {
-  const run = (stages: string) =>
-    spawnSync("bash", ["-c", `source ops/dev/ci/stages.sh; ${stages}; report`], { cwd: ROOT, encoding: "utf8" });
   const failed = run(
     "stage one sh -c 'echo FAILED: a test; exit 3'; stage two echo has run; stage three sh -c 'exit 1'",
   );
@@ -62,6 +92,15 @@ test("CI runs the stages after a failed one, and ends with what has failed", () 
   expect(failed.stdout).toMatch(/== failed\none ended with status 3\n {2}FAILED: a test\nthree ended with status 1\n$/);
   expect(run("stage one echo NOT REACHED: a proof").stdout).toMatch(/in all\nNOT REACHED: a proof\n$/);
   expect([failed.status, run("stage one echo FAILED is only a word here").status]).toEqual([1, 0]);
+});
+
+test("CI ends with the sum of its stages' counts, and reports a failure in the background", () => {
+  const { stdout, status } = run(
+    "start_background sh -c 'echo FAILED: a package; exit 4'; stage one echo 2 passed, 0 failed, 1 skipped; " +
+      "finish_background two; stage three echo 5 passed, 1 failed, 0 skipped",
+  );
+  expect(stdout).toMatch(/two ended with status 4\n {2}FAILED: a package\n\n7 passed, 1 failed, 1 skipped\n$/);
+  expect(status).toBe(1);
 });
 
 test("a failure stops no other proof, and those that come too late are named", () => {

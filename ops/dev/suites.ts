@@ -13,19 +13,38 @@ const JUDGES_BY_SECONDS =
   /Observer|SteadyRequests|expectWithin|toBeLessThan|performance\.now|monotonicMs|WITHIN_MS = 1?\d_?000\b/;
 /** The fleet tests of `npm test`: the three jobs, and the README's commands. */
 const QUICK_FLEET_TESTS = ["ops/e2e/src/setup/three-jobs.test.ts", "ops/e2e/src/setup/dev-fleet.test.ts"];
+/** Each of these takes many seconds. They run with the fleet tests, so that `npm test` stays short. */
+export const SLOW_TESTS = [
+  "global/src/index/rib.test.ts",
+  "ops/dev/bare-machine.test.ts",
+  "ops/dev/tidy.test.ts",
+  "ops/sim/src/explore/explore.test.ts",
+  "packages/checkpoint/src/gc/gc.test.ts",
+  "packages/client/src/calls.test.ts",
+  "packages/membership/src/network.test.ts",
+  "packages/queries/src/live/host.test.ts",
+  "packages/queries/src/live/marks.test.ts",
+  "packages/recovery/src/lost-writes/lost-writes-watch.test.ts",
+  "packages/recovery/src/restoring/no-loss.test.ts",
+  "packages/replication/src/agent.test.ts",
+  "packages/system/src/threads/one-shot-process.test.ts",
+];
 /** CI runs the upgrade from the last release for every commit. */
 const UPGRADE = "ops/e2e/src/hosts/upgrade.proof.test.ts";
 
 type Filter = (path: string, root: string) => boolean;
 
 const isProof = (path: string): boolean => path.endsWith(".proof.test.ts");
-const isQuick = (path: string): boolean =>
+const isInRelease = (path: string): boolean =>
   !isProof(path) && (!FLEET_TEST.test(path) || QUICK_FLEET_TESTS.includes(path));
+const isQuick = (path: string): boolean => isInRelease(path) && !SLOW_TESTS.includes(path);
 const hasTwoSizes: Filter = (path, root) => /\bsized[(<]/.test(readFileSync(join(root, path), "utf8"));
 
 const SUITES: Readonly<Record<string, Filter>> = {
   /** `npm test`. */
   quick: isQuick,
+  /** `npm run release`, on the Node that the packages bring. */
+  release: isInRelease,
   /** `npm test` with paths. */
   named: (path) => !isProof(path),
   /** `npm run proof`, and its two parts in CI. */

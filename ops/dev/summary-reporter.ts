@@ -34,8 +34,7 @@ export default class SummaryReporter implements Reporter {
   }
 
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly unknown[]): void {
-    const [checksPassed = 0, checksFailed = 0] = (process.env["PATINA_CHECKS"] ?? "0,0").split(",").map(Number);
-    const counts = { passed: checksPassed, failed: 0, skipped: 0, pending: 0 };
+    const counts = { passed: 0, failed: 0, skipped: 0, pending: 0 };
     const failures = [...modules.flatMap(failuresIn), ...unhandledErrors.map(() => "an error outside every test")];
     const reasons = new Map<string, number>();
     for (const module of modules) {
@@ -49,7 +48,7 @@ export default class SummaryReporter implements Reporter {
       ...[...reasons].sort(([, a], [, b]) => b - a).map(([reason, tests]) => `skipped ${tests}: ${reason}\n`),
       ...failures.map((failure) => `FAILED: ${failure}\n`),
     ];
-    const [failed, skipped] = [checksFailed + failures.length, counts.skipped + counts.pending];
+    const [failed, skipped] = [failures.length, counts.skipped + counts.pending];
     process.stdout.write(`\n${lines.join("")}${counts.passed} passed, ${failed} failed, ${skipped} skipped\n`);
   }
 }

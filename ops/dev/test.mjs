@@ -1,13 +1,12 @@
 /**
- * `npm test` runs the checks and the quick tests. `npm test -- packages/store`, or any arguments of vitest, runs only those tests
- * without the checks. The last line is the count, in which each check is one test.
+ * `npm test` runs the quick tests. `npm test -- packages/store`, or any arguments of vitest, runs only those tests.
+ * The last line is the count.
  *
  * `npm run proof` runs all other files, and tests with two sizes at their full one. `npm run proof:fleets` is the part of it that CI
  * always runs. suites.ts sorts the files.
  */
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { check } from "./check.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const flagged = { "--proof": "proof", "--fleets": "fleets" }[process.argv[2]];
@@ -15,14 +14,13 @@ const filters = process.argv.slice(flagged === undefined ? 2 : 3);
 const named = filters.some((filter) => filter.includes(".proof")) ? "all" : "named";
 const suite = flagged ?? (filters.length === 0 ? "quick" : named);
 
-const checks = suite === "quick" ? await check() : { passed: 0, failed: 0 };
 const vitest = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts", ...filters];
-const env = { ...process.env, NO_COLOR: "1", PATINA_SUITE: suite, PATINA_CHECKS: `${checks.passed},${checks.failed}` };
+const env = { ...process.env, NO_COLOR: "1", PATINA_SUITE: suite };
 const child = spawn(process.execPath, vitest, { cwd: root, env, stdio: "inherit" });
 child.on("error", (error) => {
   process.stderr.write(`cannot start the test runner: ${error.message}\n`);
   process.exitCode = 1;
 });
 child.on("close", (code) => {
-  process.exitCode = code === 0 && checks.failed > 0 ? 1 : (code ?? 1);
+  process.exitCode = code ?? 1;
 });

@@ -1,9 +1,9 @@
 /**
  * Compiles better-sqlite3 12 for a Node that cannot load the prebuilt modules of version 13. The result lies in `native/`, where
- * it outlasts installs and where packages/sqlite finds it.
+ * it outlasts installs and where packages/sqlite finds it. The file's name records its level of optimisation, quick or full.
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, readFileSync, renameSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { headersBeside } from "./headers.mjs";
 import { root, step } from "./step.mjs";
@@ -15,28 +15,47 @@ const HINT =
 /** Fails on an old Node, which the module would crash, and with an old C library. */
 const TRY_PREBUILT = `if (process.versions.napi < 10) process.exit(1); new (require("better-sqlite3"))(":memory:").close();`;
 
-/** `node` is the path of a Node binary. */
-export function needsCompiledSqlite(node) {
-  return !existsSync(compiledFor(node)) && spawnSync(node, ["-e", TRY_PREBUILT], { cwd: root }).status !== 0;
+/** Halves the time of the compile. These flags follow the package's own -O3, and the last level counts. */
+const QUICK_FLAGS = Object.fromEntries(["CFLAGS", "CXXFLAGS"].map((name) => [name, `${process.env[name] ?? ""} -O1`]));
+
+/**
+ * Returns the level to compile, or undefined if one of the `present` levels will do.
+ *
+ * `npx patina` in a clone runs the same script as `npm pack`, but must not wait for a second compile.
+ */
+export function levelToCompile(present, { isQuick = false, npmCommand = "" }) {
+  if (present.includes("full")) return undefined;
+  if (present.includes("quick") && (isQuick || npmCommand === "exec")) return undefined;
+  return isQuick ? "quick" : "full";
 }
 
-/** `nodeDir` has the headers of a Node other than the running one. */
-export async function compileSqlite(node, nodeDir) {
+/** Compiles SQLite if the Node binary at `node` needs that. `nodeDir` has the headers of a Node other than the running one. */
+export async function prepareSqlite(node, { isQuick = false, nodeDir = undefined }) {
+  const paths = modulesFor(node);
+  const present = Object.keys(paths).filter((level) => existsSync(paths[level]));
+  const level = levelToCompile(present, { isQuick, npmCommand: process.env["npm_command"] });
+  if (level === undefined || spawnSync(node, ["-e", TRY_PREBUILT], { cwd: root }).status === 0) return;
+  await compile(node, level, nodeDir);
+  cpSync(join(SOURCE, "build/Release/better_sqlite3.node"), `${paths[level]}.new`);
+  renameSync(`${paths[level]}.new`, paths[level]);
+  if (level === "full") rmSync(paths.quick, { force: true });
+}
+
+async function compile(node, level, nodeDir) {
   const headers = nodeDir ?? process.env["npm_config_nodedir"] ?? headersBeside(node, abiOf(node));
   // The package's install script first tries to download a module for the running Node.
   const script = nodeDir === undefined ? "install" : "build-release";
-  const env = { JOBS: "max", ...(headers === undefined ? {} : { npm_config_nodedir: headers }) };
-  await step("compile SQLite", ["npm", "run", "--prefix", SOURCE, script], HINT, { env });
-  const compiled = compiledFor(node);
-  cpSync(join(SOURCE, "build/Release/better_sqlite3.node"), `${compiled}.new`);
-  renameSync(`${compiled}.new`, compiled);
+  const flags = level === "quick" ? QUICK_FLAGS : {};
+  const env = { JOBS: "max", ...flags, ...(headers === undefined ? {} : { npm_config_nodedir: headers }) };
+  await step(`compile SQLite (${level} build)`, ["npm", "run", "--prefix", SOURCE, script], HINT, { env });
 }
 
 function abiOf(node) {
   return execFileSync(node, ["-p", "process.versions.modules"], { encoding: "utf8" }).trim();
 }
 
-function compiledFor(node) {
+function modulesFor(node) {
   const { version } = JSON.parse(readFileSync(join(SOURCE, "package.json"), "utf8"));
-  return join(root, "native", `${process.platform}-${process.arch}-${abiOf(node)}`, `better_sqlite3-${version}.node`);
+  const stem = join(root, "native", `${process.platform}-${process.arch}-${abiOf(node)}`, `better_sqlite3-${version}`);
+  return { full: `${stem}.node`, quick: `${stem}.quick.node` };
 }

@@ -1,13 +1,15 @@
 # Runs the stages of CI, and remembers each one's minutes and failures for the end. `.ci/run` reads this file.
 stage_log=$(mktemp)
-trap 'rm -f "$stage_log"' EXIT
+background_log=$(mktemp)
+trap 'rm -f "$stage_log" "$background_log"' EXIT
 stage_times=""
 stage_failures=""
 stage_unreached=""
+passed=0 failed=0 skipped=0
 
 # stage NAME COMMAND...: a program names what has failed in lines that begin with FAIL, and what it had no time for with NOT REACHED.
 stage() {
-  local name=$1 began=$SECONDS
+  local name=$1 began=${waiting_since:-$SECONDS}
   shift
   printf '\n== %s\n' "$name"
   "$@" 2>&1 | tee "$stage_log"
@@ -18,14 +20,35 @@ stage() {
   while IFS= read -r line; do
     [[ $status -eq 0 || $line != FAIL* ]] || stage_failures+="  $line"$'\n'
     [[ $line != "NOT REACHED"* ]] || stage_unreached+="$line"$'\n'
+    if [[ $line =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed,\ ([0-9]+)\ skipped$ ]]; then
+      ((passed += BASH_REMATCH[1], failed += BASH_REMATCH[2], skipped += BASH_REMATCH[3]))
+    fi
   done <"$stage_log"
+}
+
+# start_background COMMAND...: runs one command beside the next stages.
+start_background() {
+  "$@" >"$background_log" 2>&1 &
+  background_pid=$!
+}
+
+# finish_background NAME: waits for that command, and reports it as a stage whose time is that of the wait.
+finish_background() {
+  local waiting_since=$SECONDS
+  wait "$background_pid"
+  stage "$1" replay_background $?
+}
+
+replay_background() {
+  cat "$background_log"
+  return "$1"
 }
 
 # Fails if a stage has.
 report() {
   printf '\n== minutes\n%s%3d:%02d  in all\n' "$stage_times" $((SECONDS / 60)) $((SECONDS % 60))
   printf '%s' "$stage_unreached"
-  [[ -n $stage_failures ]] || return 0
-  printf '\n== failed\n%s' "$stage_failures"
-  return 1
+  [[ -z $stage_failures ]] || printf '\n== failed\n%s' "$stage_failures"
+  ((passed + failed + skipped == 0)) || printf '\n%d passed, %d failed, %d skipped\n' "$passed" "$failed" "$skipped"
+  [[ -z $stage_failures ]]
 }

@@ -23,7 +23,7 @@ const DEBIAN_NODE = "24";
 /** @typedef {[name: string, run: (dir: string) => unknown]} Step */
 const STEPS = new Map([
   ...NODES.map((release) => /** @type {Step} */ ([release, () => tour(release)])),
-  ["tests", quickTests],
+  ["tests", runTests],
   ["downloads", packDownloads],
   ["archive", (dir) => tryArchive(archiveFor(process.arch, dir))],
   ["arm64", (dir) => tryArm64(archiveFor("arm64", dir), dir)],
@@ -50,12 +50,12 @@ async function tour(release) {
 }
 
 /** `npm test` runs on this computer's Node. The packages bring another one, with another SQLite. */
-async function quickTests() {
+async function runTests() {
   const bin = join(await prepareNode(DEBIAN_NODE), "bin");
-  const env = { PATH: bin + delimiter + process.env["PATH"], PATINA_SUITE: "quick", NO_COLOR: "1" };
+  const env = { PATH: bin + delimiter + process.env["PATH"], PATINA_SUITE: "release", NO_COLOR: "1" };
   const vitest = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts"];
   const printed = run(join(bin, "node"), vitest, { env });
-  say(`ok   the quick tests on Node ${run(join(bin, "node"), ["--version"])}: ${printed.split("\n").at(-1)}`);
+  say(`ok   the tests on Node ${run(join(bin, "node"), ["--version"])}: ${printed.split("\n").at(-1)}`);
 }
 
 function archiveFor(arch, dir) {

@@ -1,7 +1,7 @@
 /** Fetches other releases of Node. Binaries and headers come from the npm registry. */
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { compileSqlite, needsCompiledSqlite } from "../build/sqlite.mjs";
+import { prepareSqlite } from "../build/sqlite.mjs";
 import { out, run } from "./run.mjs";
 
 /** From the oldest supported release to the newest. */
@@ -11,8 +11,7 @@ const KIND = `${process.platform}-${process.arch}`;
 /** Returns the directory of this release, after compiling SQLite for it if that is necessary. */
 export async function prepareNode(release) {
   const node = fetchNode(release, KIND);
-  const binary = join(node, "bin/node");
-  if (needsCompiledSqlite(binary)) await compileSqlite(binary, node);
+  await prepareSqlite(join(node, "bin/node"), { nodeDir: node });
   return node;
 }
 

@@ -1,4 +1,4 @@
-/** Runs the tour and the quick tests on a Linux that lacks what macOS lacks. The programs that remain are still GNU's, not BSD's. */
+/** Runs the tour and the release's tests on a Linux that lacks what macOS lacks. The programs that remain are still GNU's, not BSD's. */
 import { existsSync, mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -23,7 +23,13 @@ export function tryLikeMacos(dir) {
     if (found !== undefined) symlinkSync(join(found, program), join(bin, program));
   }
   const preload = fileURLToPath(new URL("like-macos.cjs", import.meta.url));
-  const env = [`PATH=${bin}`, `TMPDIR=${tmp}`, `NODE_OPTIONS=--require=${preload}`, "PATINA_SUITE=quick", "NO_COLOR=1"];
+  const env = [
+    `PATH=${bin}`,
+    `TMPDIR=${tmp}`,
+    `NODE_OPTIONS=--require=${preload}`,
+    "PATINA_SUITE=release",
+    "NO_COLOR=1",
+  ];
   const like = (...args) => run("unshare", ["--net", "sh", "-c", ONE_ADDRESS, "sh", "env", ...env, "node", ...args]);
   // A Mac with an old Node would have compiled SQLite under its own name.
   const kind = `${process.arch}-${process.versions.modules}`;
@@ -33,7 +39,7 @@ export function tryLikeMacos(dir) {
   try {
     like(join(root, "ops/cli/bin/patina.js"), "tour");
     const printed = like("node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts");
-    say(`ok   the tour and the quick tests, as on macOS: ${printed.split("\n").at(-1)}`);
+    say(`ok   the tour and the tests, as on macOS: ${printed.split("\n").at(-1)}`);
   } finally {
     rmSync(compiled);
   }

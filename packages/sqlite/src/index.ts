@@ -17,8 +17,9 @@ export type PreparedStatement<Params extends unknown[] | object = unknown[], Row
 >;
 
 const NODE_API_MIN = 10;
-/** Written by ops/dev/build/sqlite.mjs. */
-const COMPILED = `native/${process.platform}-${process.arch}-${process.versions.modules}/better_sqlite3-12.11.1.node`;
+const STEM = `native/${process.platform}-${process.arch}-${process.versions.modules}/better_sqlite3-12.11.1`;
+/** Written by ops/dev/build/sqlite.mjs. The fully optimised module is preferred. */
+const COMPILED = [`${STEM}.node`, `${STEM}.quick.node`];
 
 export const Database: typeof Sqlite = load();
 
@@ -43,7 +44,8 @@ function load(): typeof Sqlite {
 /** Searches upwards, because this code runs from its package and from bundles at several depths. */
 function findCompiled(): string | undefined {
   for (let dir = dirname(fileURLToPath(import.meta.url)); dir !== dirname(dir); dir = dirname(dir)) {
-    if (existsSync(join(dir, COMPILED))) return join(dir, COMPILED);
+    const found = COMPILED.find((path) => existsSync(join(dir, path)));
+    if (found !== undefined) return join(dir, found);
     if (existsSync(join(dir, "ops/cli/bin/patina.js"))) break; // Directories above Patina's own may belong to anybody.
   }
   return undefined;

@@ -19,7 +19,8 @@ export function packageFiles(): string[] {
     if (!existsSync(join(CHECKOUT, path))) return [];
     return statSync(join(CHECKOUT, path)).isDirectory() ? below(path).flatMap(expand) : [path];
   };
-  return [...ALWAYS, ...manifest().files].flatMap(expand);
+  // The manifest excludes only the quick build of SQLite, which is all that `npm test` may have.
+  return [...ALWAYS, ...manifest().files].filter((path) => !path.startsWith("!")).flatMap(expand);
 }
 
 /** The programs in `dir` find the package's libraries, and no other module of the checkout. */

@@ -1,6 +1,6 @@
 /** Builds an earlier release from this repository's history, once, so that real agents of it can run beside today's. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { CHECKOUT } from "./programs.js";
 
@@ -13,6 +13,9 @@ export const LAST_RELEASE: Release = "00e4f0f2";
 const EARLY: readonly Release[] = ["b09532c", "b5eda3d"];
 const SQLITE = "node_modules/better-sqlite3/build/Release/better_sqlite3.node";
 const COMPILED = `native/${process.platform}-${process.arch}-${process.versions.modules}/better_sqlite3-12.11.1.node`;
+const QUICK = COMPILED.replace(/node$/, "quick.node");
+/** Earlier releases know only the full module's name, so this file records that a build has the quick one. */
+const QUICK_MARK = "has-quick-sqlite";
 
 /** False in a copy of the source without its history. */
 export function hasRelease(commit: Release): boolean {
@@ -36,6 +39,7 @@ export function commitNamed(name: string): string {
 export function buildRelease(commit: string): string {
   const dir = join(CHECKOUT, "release", commit);
   const isBuilt = (): boolean => existsSync(join(dir, "ops/cli/bundle/main.js"));
+  replaceQuickSqlite(dir);
   if (isBuilt()) return dir;
   process.stderr.write(`building ${commit} in ${dir}\n`);
   mkdirSync(join(CHECKOUT, "release"), { recursive: true });
@@ -52,13 +56,24 @@ export function buildRelease(commit: string): string {
   return dir;
 }
 
+/** A benchmark must not compare today's full module with a quick one in the earlier release. */
+function replaceQuickSqlite(dir: string): void {
+  if (!existsSync(join(dir, QUICK_MARK)) || !existsSync(join(CHECKOUT, COMPILED))) return;
+  const copy = join(dir, `sqlite-${process.pid}.new`);
+  cpSync(join(CHECKOUT, COMPILED), copy);
+  renameSync(copy, join(dir, isEarlyRelease(dir) ? SQLITE : COMPILED));
+  rmSync(join(dir, QUICK_MARK), { force: true });
+}
+
 function buildIn(dir: string, commit: string): void {
   const inDir = { cwd: dir, stdio: "inherit" } as const;
   execFileSync("git", ["-C", CHECKOUT, "archive", "--output", join(dir, "source.tar"), commit], inDir);
   execFileSync("tar", ["-xf", "source.tar"], inDir);
   const isEarly = EARLY.some((release) => commit.startsWith(release));
   if (isEarly) execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"], inDir);
-  // Saves minutes. Its build compiles the module if this one is missing.
-  if (existsSync(join(CHECKOUT, COMPILED))) cpSync(join(CHECKOUT, COMPILED), join(dir, isEarly ? SQLITE : COMPILED));
+  // Saves minutes. Its build compiles the module if this checkout has none.
+  const compiled = [COMPILED, QUICK].find((path) => existsSync(join(CHECKOUT, path)));
+  if (compiled !== undefined) cpSync(join(CHECKOUT, compiled), join(dir, isEarly ? SQLITE : COMPILED));
+  if (compiled === QUICK) writeFileSync(join(dir, QUICK_MARK), "");
   execFileSync(process.execPath, ["ops/dev/ready.mjs", ...(isEarly ? [] : ["run"])], inDir);
 }

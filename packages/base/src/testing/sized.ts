@@ -5,5 +5,5 @@
  * call this function, so call it in the test file itself.
  */
 export function sized<T>(quick: T, full: T): T {
-  return ["quick", "named", "fleets"].includes(process.env["PATINA_SUITE"] ?? "") ? quick : full;
+  return ["quick", "named", "fleets", "release"].includes(process.env["PATINA_SUITE"] ?? "") ? quick : full;
 }

@@ -29,8 +29,13 @@ export function levelToCompile(present, { isQuick = false, npmCommand = "" }) {
   return isQuick ? "quick" : "full";
 }
 
-/** Compiles SQLite if the Node binary at `node` needs that. `nodeDir` has the headers of a Node other than the running one. */
-export async function prepareSqlite(node, { isQuick = false, nodeDir = undefined }) {
+/**
+ * Compiles SQLite if the Node binary at `node` needs that. `nodeDir` has the headers of a Node other than the running one.
+ *
+ * @param {string} node
+ * @param {{ isQuick?: boolean, nodeDir?: string }} options
+ */
+export async function prepareSqlite(node, { isQuick, nodeDir }) {
   const paths = modulesFor(node);
   const present = Object.keys(paths).filter((level) => existsSync(paths[level]));
   const level = levelToCompile(present, { isQuick, npmCommand: process.env["npm_command"] });

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { needs } from "@patina/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 
 const { levelToCompile } = (await import(new URL("sqlite.mjs", import.meta.url).href)) as {
@@ -30,7 +31,7 @@ test("only scripts that ship and measure nothing accept the quick build", () => 
   expect(quick).toEqual(["start", "tour", "test", "check", "reference"]);
 });
 
-test("npm never packs a quick module, such as one that another Node has left behind", () => {
+test("npm never packs a quick module, such as one that another Node has left behind", needs("npm"), () => {
   const dir = mkdtempSync(join(tmpdir(), "patina-pack-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   writeFileSync(join(dir, "package.json"), JSON.stringify({ name: "patina", version: "0.0.0", files }));

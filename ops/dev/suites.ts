@@ -21,6 +21,7 @@ export const SLOW_TESTS = [
   "ops/sim/src/explore/explore.test.ts",
   "packages/checkpoint/src/gc/gc.test.ts",
   "packages/client/src/calls.test.ts",
+  "packages/features/src/dns/dns-thread.test.ts",
   "packages/membership/src/network.test.ts",
   "packages/queries/src/live/host.test.ts",
   "packages/queries/src/live/marks.test.ts",

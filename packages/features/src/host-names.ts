@@ -11,6 +11,7 @@ import type { ForOthers } from "./own-name.js";
 export interface LookupTurn {
   readonly app: string;
   readonly wasSlow: boolean;
+  readonly isUrgent: boolean;
 }
 
 export type Lookup = (name: string, turn: LookupTurn) => Promise<readonly { readonly address: string }[]>;
@@ -47,10 +48,10 @@ export interface HostNamesOptions {
 }
 
 /** Looks a name up for the `HostNames` of another thread, in turn with this thread's own lookups. */
-export const lookUpInTurn: Lookup = async (name, { app, wasSlow }) =>
+export const lookUpInTurn: Lookup = async (name, { app, wasSlow, isUrgent }) =>
   new Promise((resolve, reject) => {
     const run = async (): Promise<void> => lookup(name, { all: true }).then(resolve, reject);
-    SYSTEM_TURNS.add({ wasSlow, run }, app, !wasSlow);
+    SYSTEM_TURNS.add({ wasSlow, run }, app, isUrgent);
   });
 
 export class HostNames {
@@ -130,7 +131,9 @@ export class HostNames {
     const beganMs = nowMs();
     known.dueMs = Infinity;
     try {
-      const resolved = (await this.#lookup(known.name, { app, wasSlow: known.wasSlow })).map(({ address }) => address);
+      const resolved = (
+        await this.#lookup(known.name, { app, wasSlow: known.wasSlow, isUrgent: known.first !== undefined })
+      ).map(({ address }) => address);
       const found = forOthers === undefined ? resolved : await forOthers(known.name, resolved);
       // Resolvers rotate their answers. That is no change.
       const addresses = [...new Set(found.map((address) => encode(address)))].sort().slice(0, ADDRESSES_MAX);

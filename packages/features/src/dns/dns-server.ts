@@ -32,6 +32,8 @@ const MESSAGE_BYTES_MAX = 4096;
 
 interface Caller extends Arrival {
   send(reply: Buffer): void;
+  /** For a connection: one more of its queries is waiting, or one fewer. */
+  countWaiting?(change: 1 | -1): void;
 }
 
 interface Asked {
@@ -87,7 +89,6 @@ export class DnsServer {
   #onConnection(socket: Socket): void {
     const caller = callerAt(socket);
     let rest: Buffer = Buffer.alloc(0);
-    socket.setTimeout(IDLE_MS, () => socket.destroy());
     socket.on("drain", () => socket.resume());
     socket.on("data", (bytes) => {
       rest = Buffer.concat([rest, bytes]);
@@ -130,6 +131,7 @@ export class DnsServer {
   #hold(asked: Asked): number {
     const ticket = ++this.#lastTicket;
     this.#waiting.set(ticket, asked);
+    asked.caller.countWaiting?.(1);
     this.#retry(ticket - WAITING_MAX, null);
     return ticket;
   }
@@ -142,12 +144,23 @@ export class DnsServer {
     } catch (thrown) {
       this.#options.onFault(thrown);
     }
+    asked?.caller.countWaiting?.(-1);
   }
 }
 
+/** The connection stays open while one of its queries waits, even if the client has closed its own side. */
 function callerAt(socket: Socket): Caller {
   const { remoteAddress = "", localAddress } = socket;
+  let waiting = 0;
+  const endIfDone = (): void => void (waiting === 0 && socket.readableEnded && socket.end());
+  socket.allowHalfOpen = true;
+  socket.on("end", endIfDone);
+  socket.setTimeout(IDLE_MS).on("timeout", () => (waiting === 0 ? socket.destroy() : socket.setTimeout(IDLE_MS)));
   return {
+    countWaiting(change) {
+      waiting += change;
+      endIfDone();
+    },
     transport: "stream",
     client: unmapped(remoteAddress),
     self: localAddress === undefined ? undefined : unmapped(localAddress),

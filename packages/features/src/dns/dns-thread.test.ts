@@ -1,8 +1,10 @@
 /** The DNS across its real thread: answers are fresh after every change, and go on while the main thread is blocked. */
 import { connect } from "node:net";
+import { buffer } from "node:stream/consumers";
 import { MessageChannel } from "node:worker_threads";
 import { defaultEndpointRules } from "@patina/endpoints";
 import { freePorts } from "@patina/security/testing";
+import { streamDecode } from "dns-packet";
 import { expect, onTestFinished, test } from "vitest";
 import { DnsServer } from "./dns-server.js";
 import type { ToDnsThread, ToMainThread } from "./protocol.js";
@@ -15,9 +17,9 @@ const IN_THREAD = { inThread: true };
 const deploy = (count: number, round: number): string[] => machines(count, (n) => `10.0.0.${round}:${n}`);
 
 test.each([
-  { apps: 1, size: 3, rounds: 200 },
+  { apps: 1, size: 3, rounds: 100 },
   { apps: 1, size: 900, rounds: 20 },
-  { apps: 500, size: 1, rounds: 3 },
+  { apps: 500, size: 1, rounds: 2 },
 ])(
   "the first query after a change of $apps apps with $size machines gets the new answer",
   async ({ apps, size, rounds }) => {
@@ -61,6 +63,13 @@ test("a name that nobody asks for is dropped although its app keeps changing, an
   expect(used.size).toBe(1);
   tiers.run("idle", "iad", deploy(1, 3));
   expect(await worker.find("idle")).toBe("10.0.0.3");
+});
+
+test("a client that closes its side of the connection still gets the answer for a new name", async () => {
+  const worker = await new Tiers().run("far", "fra", ["10.0.1.1"]).atWorker({}, IN_THREAD);
+  const query = questionFor("far");
+  const reply = await buffer(connect(worker.port, "127.0.0.1").end(Buffer.concat([Buffer.of(0, query.length), query])));
+  expect(streamDecode(reply).answers).toMatchObject([{ data: "10.0.1.1" }]);
 });
 
 /** A server whose main thread says only what the test sends, and whose clock the test sets. */

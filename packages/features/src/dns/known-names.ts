@@ -9,8 +9,8 @@ import type { Bytes } from "./wire.js";
 const STALLED_AFTER_MS = 8000;
 /** Different names that wait for the main thread. Further ones get SERVFAIL. */
 const QUESTIONS_MAX = 10_000;
-/** Well within the time after which the view drops an unknown name. */
-const REPORT_USE_EVERY_MS = 5000;
+/** A name in use is reported again well before the main thread would drop it, whether for its age or for a flood of new names. */
+const REPORT_USE_EVERY = { ms: 5000, questions: 500 };
 
 export interface KnownName<Prepared> {
   readonly key: Bytes;
@@ -19,7 +19,8 @@ export interface KnownName<Prepared> {
   readonly meaning: string;
   readonly prepared: Prepared;
   isCurrent: boolean;
-  reportedMs: number;
+  /** The period in which its use was last reported. */
+  reportedIn: object | undefined;
 }
 
 export interface KnownNamesOptions<Prepared> {
@@ -41,6 +42,7 @@ export class KnownNames<Prepared> {
   readonly #lookups = new Map<number, (addresses: readonly string[] | undefined) => void>();
   #lastLookup = 0;
   #inUse: Bytes[] = [];
+  #period = { beganMs: -Infinity, questions: 0 };
   #heartbeatMs: number;
   #hasStalled = false;
 
@@ -67,8 +69,8 @@ export class KnownNames<Prepared> {
   find({ name, lowerName }: Query): KnownName<Prepared> | undefined {
     const known = this.#names.get(lowerName) ?? this.#names.get(exactKey(name));
     if (known?.isCurrent !== true) return undefined;
-    if (this.#heartbeatMs - known.reportedMs >= REPORT_USE_EVERY_MS) {
-      known.reportedMs = this.#heartbeatMs;
+    if (known.reportedIn !== this.#period) {
+      known.reportedIn = this.#period;
       this.#inUse.push(known.key);
     }
     return known;
@@ -81,6 +83,7 @@ export class KnownNames<Prepared> {
     if (this.#questions.size >= QUESTIONS_MAX) return done(null);
     this.#questions.set(question.name, [done]);
     this.#send({ kind: "question", question });
+    if (++this.#period.questions >= REPORT_USE_EVERY.questions) this.#reportUse();
   }
 
   /** The main thread shares the host's resolver among all features. */
@@ -103,10 +106,14 @@ export class KnownNames<Prepared> {
     else this.#onHeartbeat();
   }
 
+  #reportUse(): void {
+    if (this.#inUse.length > 0) this.#send({ kind: "in-use", keys: this.#inUse });
+    [this.#inUse, this.#period] = [[], { beganMs: this.#heartbeatMs, questions: 0 }];
+  }
+
   #onHeartbeat(): void {
     this.#heartbeatMs = this.#options.nowMs();
-    if (this.#inUse.length > 0) this.#send({ kind: "in-use", keys: this.#inUse });
-    this.#inUse = [];
+    if (this.#heartbeatMs - this.#period.beganMs >= REPORT_USE_EVERY.ms) this.#reportUse();
     if (this.#hasStalled) this.#options.onResumed();
     this.#hasStalled = false;
   }
@@ -119,9 +126,9 @@ export class KnownNames<Prepared> {
       if (before !== undefined) before.isCurrent = isCurrent;
       if (meaning === undefined || meaning === before?.meaning) continue;
       // A name has its exact key until the routers have told its other spellings.
-      const { turns = [], reportedMs = -Infinity } = before ?? this.#names.get(exactKey(key)) ?? {};
+      const { turns = [], reportedIn } = before ?? this.#names.get(exactKey(key)) ?? {};
       const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);
-      this.#names.set(key, { key, turns, meaning, prepared, isCurrent, reportedMs });
+      this.#names.set(key, { key, turns, meaning, prepared, isCurrent, reportedIn });
     }
     for (const [key, state] of states) if (state === null) this.#names.delete(key);
     for (const [name, key] of answers) {

@@ -33,7 +33,7 @@ const WAITS_MAX = 5;
 /** Larger apps have their own queue, so that refreshing them delays neither a write nor a small app. */
 const SMALL_MACHINES_MAX = 100;
 const SMALL_BUDGET = { share: 0.15, burstMs: 100, itemsPerStep: 32 };
-const LARGE_BUDGET = { share: 0.03, burstMs: 20, itemsPerStep: 1 };
+const LARGE_BUDGET = { share: 0.05, burstMs: 100, itemsPerStep: 1 };
 /** Looking for expired names takes a pass over all that can expire. */
 const EXPIRY_STEP_MS = 50;
 const PENDING_RETRY_MS = 250;

@@ -7,6 +7,9 @@ export interface RefreshBudget {
   readonly itemsPerStep: number;
 }
 
+/** A longer step was probably paused, and must not hold the queue up for minutes. */
+const CHARGED_MS_MAX = 250;
+
 export class RefreshQueue<T> {
   readonly items = new Set<T>();
   readonly #budget: RefreshBudget;
@@ -33,6 +36,7 @@ export class RefreshQueue<T> {
       this.items.delete(item);
       work(item);
     }
-    this.#paidAtMs = Math.max(this.#paidAtMs, beganMs) + (this.#nowMs() - beganMs) / this.#budget.share;
+    this.#paidAtMs =
+      Math.max(this.#paidAtMs, beganMs) + Math.min(CHARGED_MS_MAX, this.#nowMs() - beganMs) / this.#budget.share;
   }
 }

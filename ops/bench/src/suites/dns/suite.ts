@@ -2,6 +2,7 @@
  * A worker's DNS under load and on slow disks, and what it costs the rest of the agent: beside an earlier release, a client agent of
  * Consul, and CoreDNS. Each has 2,000 apps of ten machines, of which 200 are asked for. "HTTP" is `/endpoints`, or Consul's health API.
  */
+import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { seconds } from "@patina/testkit";
@@ -14,15 +15,15 @@ import { figuresOf, type Sample } from "./figures.js";
 import { Subjects } from "./subjects.js";
 
 const MEMORY = "memory";
-/** No round begins after this time, so that a run takes about eleven minutes at most. */
-const LAST_ROUND_MS = 630_000;
+/** The suite reports what it has after this time, so that a run fits into eleven minutes. */
+const RUN_MAX_MS = 645_000;
 
 export const DNS_CASE_NAMES = [MEMORY, ...CASES.map(({ name }) => name)];
 
 export async function dnsSuite(options: SuiteOptions): Promise<Figure[]> {
   const { only = DNS_CASE_NAMES } = options;
   const [subjects, figures] = [new Subjects(options), [] as Figure[]];
-  const deadlineMs = performance.now() + LAST_ROUND_MS;
+  const deadlineMs = performance.now() + RUN_MAX_MS;
   try {
     if (only.includes(MEMORY)) figures.push(...(await collect({ name: MEMORY }, subjects.idleMemory(), deadlineMs)));
     for (const it of CASES.filter(({ name }) => only.includes(name))) {
@@ -44,15 +45,16 @@ async function collect(
   deadlineMs: number,
 ): Promise<Figure[]> {
   const [samples, beganMs] = [[] as Sample[], performance.now()];
-  const checkTime = (): void => {
-    if (performance.now() > deadlineMs) throw new Error(`out of time; run it with --only ${name}`);
+  const late = new Error(`out of time; run it with --only ${name}`);
+  const run = async (): Promise<void> => {
+    for await (const sample of rounds) {
+      if (performance.now() > deadlineMs) throw late;
+      samples.push(sample);
+    }
   };
   try {
-    checkTime();
-    for await (const sample of rounds) {
-      samples.push(sample);
-      checkTime();
-    }
+    if (beganMs >= deadlineMs) throw late;
+    await Promise.race([run(), delay(deadlineMs - beganMs, late, { ref: false }).then((it) => Promise.reject(it))]);
     return figuresOf(samples, p99MsMax);
   } catch (thrown) {
     return [...figuresOf(samples, p99MsMax), unmeasured(`${name} is INCOMPLETE: ${messageOf(thrown)}`)];

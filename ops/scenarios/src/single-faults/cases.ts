@@ -26,6 +26,9 @@ const BRIEF: Hold = { ...HOLD, minMs: 12_000 };
 const LATE_ONSET: Hold = { ...HOLD, minMs: 28_000 };
 /** By default, HAProxy drops its servers after 30 s without an answer. */
 const ABSENT_AGENT: Hold = { ...HOLD, minMs: 40_000 };
+export const BLOCKED_MS = 30_000;
+/** The main thread resumes by itself, so a longer hold would count that as a recovery. */
+const BLOCKED: Hold = { ...HOLD, minMs: BLOCKED_MS, maxMs: BLOCKED_MS };
 export const FLAP = { downMs: 9000, upMs: 5000 } as const;
 /** Only a whole flap without a bad request shows that the flapping no longer matters. */
 const FLAPS: Hold = { minMs: 42_000, quietMs: FLAP.downMs + FLAP.upMs + 2000, maxMs: 90_000 };
@@ -48,6 +51,7 @@ export const FURTHER_FAULTS = {
   "service-crash": "a service with the default check crashes",
   "closed-gossip": "one worker's gossip port is closed",
   flapping: "a worker's link is down for 9 s and up for 5 s, in turn",
+  "blocked-thread": "main thread blocked for 30 seconds, with two resolvers",
   "bulk-load": "bulk load at one worker",
   "lost-store": "lost checkpoint store and name server",
   "lost-region": "lost region",
@@ -107,6 +111,7 @@ export const CASES: readonly Case[] = [
   of("mtu", WORKERS, "own-dns", LATE_ONSET),
   of("both-routers", ["router"], "recovers"),
   of("lost-global-tier", [], "far-callers"),
+  of("blocked-thread", WORKERS, "recovers", BLOCKED),
   of("bulk-load", ["near-worker"], "flawless"),
   of("flapping", ["worker"], "own-dns", FLAPS),
   of("lost-store", [], "recovers"),

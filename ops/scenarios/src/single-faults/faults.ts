@@ -1,15 +1,17 @@
 /** Causes each fault, proves that it has taken effect, and ends it. */
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { must, Rng } from "@patina/base";
+import { messageOf, must, Rng } from "@patina/base";
 import { expectThat, type Fleet, type Host, startProgram, STRACE, until } from "@patina/testkit";
-import { type FaultName, FLAP, GLOBAL, NEAR } from "./cases.js";
+import { BLOCKED_MS, type FaultName, FLAP, GLOBAL, NEAR } from "./cases.js";
 import { CRASH_SIGNAL, sharedMs } from "./host/order.js";
 import type { Stage } from "./stage.js";
 
 const SYNC_MS = 2000;
+/** When the scenario checks which threads of a blocked agent are stopped. */
+const CHECK_THREADS_AFTER_MS = BLOCKED_MS - 3000;
 const MTU_BYTES = 1400;
 const META = { keys: 6, bytes: 500 } as const;
 const STALLED = ["stalled-replication", "overdue-changes"];
@@ -30,6 +32,8 @@ export interface Ongoing {
   readonly beganMs?: number;
   /** When the last step was done, if the fault has several. The time of its hold counts from then. */
   readonly doneMs?: number;
+  /** Set if the fault ends by itself. Later requests are not judged. */
+  readonly lastsMs?: number;
   /** Throws unless the fault has taken effect. It is called just before the end. */
   readonly prove: () => Promise<unknown> | void;
   readonly end?: () => Promise<unknown> | void;
@@ -63,6 +67,11 @@ async function untilReports(hosts: readonly Host[], kinds: readonly string[]): P
 function expectNoAnswers({ traffic }: Stage, { name }: Host, sinceMs: number): void {
   const isServing = traffic.requests.some((it) => it.answeredBy === name && it.sentMs > sinceMs + UNDER_WAY_MS);
   expectThat(!isServing, `the machines of ${name} still answer`);
+}
+
+function stoppedThreadsOf(pid: number): string[] {
+  const dir = `/proc/${pid}/task`;
+  return readdirSync(dir).filter((thread) => /^State:\s+[tT]/m.test(readFileSync(join(dir, thread, "status"), "utf8")));
 }
 
 function dropping({ fleet }: Stage, host: Host, ...kinds: readonly Packets[]): Ongoing {
@@ -124,6 +133,30 @@ const slowSyncs: AtHost = (_, host) => {
     prove: async () => until(() => `a sync of ${host.name} is delayed: ${strace.output()}`, isSlow),
     end: async () => strace.stop("SIGTERM"),
   };
+};
+
+/** Without `-f`, strace holds only the main thread, at the next turn of its event loop. The DNS thread keeps running. */
+const blockedThread: AtHost = (stage, host) => {
+  const { pid, name } = host;
+  stage.setPlainResolvers(host, 2);
+  const calls = "/^epoll_p?wait";
+  const held = ["-e", `trace=${calls}`, "-e", `inject=${calls}:delay_enter=${BLOCKED_MS * 1000}:when=1`];
+  const strace = startProgram(STRACE, ["-qq", "-o", "/dev/null", ...held, "-p", `${pid}`]);
+  const stopped = delay(CHECK_THREADS_AFTER_MS)
+    .then(() => stoppedThreadsOf(pid).join())
+    .catch(messageOf);
+  const prove = async (): Promise<void> => {
+    const threads = await stopped;
+    expectThat(
+      threads === `${pid}`,
+      `the stopped threads of ${name} were [${threads}], not [${pid}]. ${strace.output()}`,
+    );
+  };
+  const end = async (): Promise<void> => {
+    await strace.stop("SIGTERM");
+    stage.setPlainResolvers(host, 1);
+  };
+  return { prove, end };
 };
 
 /** Datagrams of gossip have its port at both ends, so one rule covers them. */
@@ -252,6 +285,7 @@ export const FAULTS: Readonly<Record<FaultName, Fault>> = {
   "service-crash": each(serviceCrash),
   "closed-gossip": each((stage, host) => dropping(stage, host, { toPort: portIn(host.gossip) })),
   flapping: each(flapping),
+  "blocked-thread": async (stage, victims) => ({ ...(await each(blockedThread)(stage, victims)), lastsMs: BLOCKED_MS }),
   "bulk-load": each(bulkLoad),
   "lost-store": lostStore,
   "lost-region": async (stage) => each(powerLoss)(stage, stage.fleet.hosts(NEAR)),

@@ -78,7 +78,8 @@ async function playCase(stage: Stage, played: Case, turn: number): Promise<{ res
   const fromMs = ongoing.beganMs ?? startMs;
   const measure = (): Measured => {
     traffic.read();
-    const toMs = Math.max(traffic.knownUntilMs(stage.callers), sharedMs() - UNKNOWN_MAX_MS);
+    const knownMs = Math.max(traffic.knownUntilMs(stage.callers), sharedMs() - UNKNOWN_MAX_MS);
+    const toMs = Math.min(knownMs, fromMs + (ongoing.lastsMs ?? Infinity));
     const tallies = tally(traffic.requests, stage.callers, { fromMs, toMs }, played.fault === "lost-region");
     return { name: played.name, victims, heldMs: toMs - fromMs, tallies };
   };

@@ -87,10 +87,13 @@ export class Stage {
 
   /** The machines that the deploy starts from now on get this metadata. */
   setMeta(meta: Readonly<Record<string, string>>): void {
-    for (const { etc } of this.fleet.workers) {
-      writeFileSync(join(etc, "meta.new"), JSON.stringify(meta));
-      renameSync(join(etc, "meta.new"), join(etc, META_FILE));
-    }
+    for (const { etc } of this.fleet.workers) replaceFile(join(etc, META_FILE), JSON.stringify(meta));
+  }
+
+  /** With two, the worker's plain DNS client turns to another agent when its own does not reply. */
+  setPlainResolvers(worker: Host, count: 1 | 2): void {
+    const servers = this.#agentsOf(worker).map(({ dns }) => dns);
+    replaceFile(resolversFileOf(worker), servers.slice(0, count).join("\n"));
   }
 
   /** Restarts the agent and then the registrar, as the guide says. */
@@ -112,6 +115,12 @@ export class Stage {
     for (const it of [programs.program, programs.registrar, ...programs.proxies]) it?.launch();
   }
 
+  /** The worker itself, and the next one of its region. */
+  #agentsOf(worker: Host): Host[] {
+    const region = this.fleet.hosts(worker.cluster);
+    return [...new Set([worker, region[(region.indexOf(worker) + 1) % region.length] ?? worker])];
+  }
+
   #registrarCommand(worker: Host): Service["command"] {
     const release = this.#upgraded.has(worker) ? CHECKOUT : (this.#order.lastRelease ?? CHECKOUT);
     const places = ["--services", servicesOf(worker), "--state", join(worker.disk, "registrar")];
@@ -122,7 +131,7 @@ export class Stage {
   #startPrograms(worker: Host, token: string): Programs {
     const { fleet } = this;
     const region = fleet.hosts(worker.cluster);
-    const agents = [...new Set([worker, region[(region.indexOf(worker) + 1) % region.length] ?? worker])];
+    const agents = this.#agentsOf(worker);
     // The last release's guide names only the proxy's own worker as its resolver.
     const resolvers = (this.#order.release === "last" ? [worker] : agents).map(({ dns }) => dns);
     const config = must(manualBlocks("integrate/proxies#haproxy", "haproxy", fleet.installed)[0], "HAProxy's block");
@@ -141,10 +150,11 @@ export class Stage {
     const runsApp = worker.cluster !== FAR_CALLERS;
     const order: HostOrder = {
       host: worker.name,
-      dns: { server: worker.dns, name: `_http._tcp.${APP}.${DNS_DOMAIN}` },
+      dns: { serversFile: resolversFileOf(worker), name: `_http._tcp.${APP}.${DNS_DOMAIN}` },
       ports: { example: EXAMPLE_PORT, haproxy: portOf(config) },
       ...(runsApp && { deploy: { socket: worker.socket, servicesDir: servicesOf(worker), phase } }),
     };
+    this.setPlainResolvers(worker, 1);
     mkdirSync(servicesOf(worker));
     // Behind `env`, it does not get the host's wrong clock.
     const program = worker.startService("requests", ["env", process.execPath, PROGRAM, JSON.stringify(order)]);
@@ -152,6 +162,15 @@ export class Stage {
     const registrar = runsApp ? worker.startService("registrar", this.#registrarCommand(worker)) : undefined;
     return { registrar, proxies, program };
   }
+}
+
+function replaceFile(path: string, text: string): void {
+  writeFileSync(`${path}.new`, text);
+  renameSync(`${path}.new`, path);
+}
+
+function resolversFileOf(worker: Host): string {
+  return join(worker.etc, "resolvers");
 }
 
 function servicesOf(worker: Host): string {

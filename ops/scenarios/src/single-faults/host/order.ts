@@ -13,8 +13,8 @@ export const META_FILE = "meta.json";
 /** The program's argument. */
 export interface HostOrder {
   readonly host: string;
-  /** `IP:PORT` of the agent's DNS, and the app's name there. */
-  readonly dns: { readonly server: string; readonly name: string };
+  /** The file that lists the plain DNS client's servers, one `IP:PORT` per line, and the app's name. */
+  readonly dns: { readonly serversFile: string; readonly name: string };
   readonly ports: { readonly example: number; readonly haproxy: number };
   /** Absent where the app does not run. `phase`, from 0 to 1, is the worker's place in each round of the deploy. */
   readonly deploy?: { readonly socket: string; readonly servicesDir: string; readonly phase: number };

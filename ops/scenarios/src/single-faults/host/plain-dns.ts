@@ -1,5 +1,6 @@
-/** A client that follows an app's SRV records at its own agent, without checks or retries. It keeps its list while lookups fail. */
+/** A client that follows an app's SRV records, without checks or retries. It keeps its list while lookups fail. */
 import { NODATA, NOTFOUND, Resolver } from "node:dns/promises";
+import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { Rng } from "@patina/base";
 import type { HostOrder } from "./order.js";
@@ -17,10 +18,10 @@ export class PlainDns {
   readonly #rng = new Rng(process.pid);
   #list: readonly Listed[] = [];
 
-  async follow({ server, name }: HostOrder["dns"]): Promise<never> {
+  async follow({ serversFile, name }: HostOrder["dns"]): Promise<never> {
     for (;;) {
       const resolver = new Resolver({ timeout: LOOK_UP_EVERY_MS, tries: 1 }); // A new one has no cached answer.
-      resolver.setServers([server]);
+      resolver.setServers(readFileSync(serversFile, "utf8").split("\n"));
       this.#list = await this.#lookUp(resolver, name).catch(() => this.#list);
       await delay(LOOK_UP_EVERY_MS);
     }

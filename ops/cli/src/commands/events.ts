@@ -1,8 +1,7 @@
 /** `patina events`: who did what, when and why, and whether it finished. */
 import { asAppError, ERRORS, messageOf } from "@patina/base";
 import { type Answer, API, EVENTS_PAGE } from "@patina/contract";
-import { whoText } from "@patina/health";
-import { pendingText } from "@patina/health";
+import { pendingText, whoText } from "@patina/health";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isDenied, isUnreachable } from "@patina/operator";
 import { type Command, InvalidArgumentError } from "commander";
 import { pc } from "../colours.js";

@@ -16,8 +16,6 @@ LABEL org.opencontainers.image.title="patina" \
   org.opencontainers.image.description="A two-tier, regionalized cluster control plane" \
   org.opencontainers.image.licenses="Apache-2.0"
 ENV NODE_ENV=production
-# glibc otherwise keeps freed memory in a separate arena for each thread.
-ENV MALLOC_ARENA_MAX=1
 WORKDIR /app
 RUN apt-get update && apt-get install --yes --no-install-recommends tini && rm -rf /var/lib/apt/lists/*
 COPY --from=build /installed ./

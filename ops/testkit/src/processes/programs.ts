@@ -17,10 +17,3 @@ export const PATINA = patinaIn(CHECKOUT);
 export function agentCommand(role: Role, config: string, release = CHECKOUT): CommandLine {
   return [process.execPath, join(release, role, "bundle/main.js"), "--config", config, "--exit-with-parent"];
 }
-
-/** The variables that the units set. Earlier releases and other programs run without today's memory setting, so that comparisons are fair. */
-export function unitEnvironment(command: CommandLine): Record<string, string> {
-  const agent = command.find((word) => /\/(regional|global)\/bundle\/main\.js$/.test(word));
-  const isTodaysAgent = agent !== undefined && !agent.startsWith(join(CHECKOUT, "release/"));
-  return { NODE_ENV: "production", ...(isTodaysAgent && { MALLOC_ARENA_MAX: "1" }) };
-}

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { must } from "@patina/base";
 import { type Environment, QUICK_START } from "./commands.js";
-import { type CommandLine, unitEnvironment } from "./programs.js";
+import type { CommandLine } from "./programs.js";
 
 /** `RestartSec` of the units. */
 export const RESTART_AFTER_MS = 1000;
@@ -88,7 +88,7 @@ export class Service {
     if (this.#child !== undefined) return;
     const log = openSync(this.#options.log, "a");
     const [program = "", ...args] = [...(this.#options.within ?? []), ...this.command];
-    const env = { ...process.env, ...QUICK_START, ...unitEnvironment(this.command), ...this.env };
+    const env = { ...process.env, ...QUICK_START, NODE_ENV: "production", ...this.env };
     // In a session of its own, as in a unit, its background threads yield only to its own threads, and not to every busy program.
     const child = spawn(program, args, { stdio: ["pipe", log, log], env, detached: true });
     closeSync(log);

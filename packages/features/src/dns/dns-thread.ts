@@ -19,8 +19,8 @@ export interface DnsThread {
   close(): Promise<void>;
 }
 
-/** The garbage of a query is short-lived, so a small young generation saves memory and keeps each collection short. */
-const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 3 };
+/** Limits how far the heap grows under heavy traffic. */
+const RESOURCE_LIMITS = { maxYoungGenerationSizeMb: 24 };
 
 /** Throws `port-in-use` and `config-invalid`. */
 export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThread> {

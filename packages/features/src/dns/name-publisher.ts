@@ -32,8 +32,12 @@ const WAITING_MAX = 1024;
 const WAITS_MAX = 5;
 /** Larger apps have their own queue, so that refreshing them delays neither a write nor a small app. */
 const SMALL_MACHINES_MAX = 100;
-const SMALL_BUDGET = { share: 0.15, burstMs: 100, itemsPerStep: 32 };
-const LARGE_BUDGET = { share: 0.05, burstMs: 100, itemsPerStep: 1 };
+const SMALL_BUDGET = { share: 0.15, burstMs: 500 };
+const LARGE_BUDGET = { share: 0.05, burstMs: 100 };
+/** On a very slow disk the next step may be seconds away, so after a stall one step refreshes as much as it can. */
+const STEP_MS = { usual: 10, afterStall: 250 };
+/** The heartbeat flushes every second, so a longer gap is a stall. */
+const STALL = { gapMs: 1500, rememberedMs: 30_000 };
 /** Looking for expired names takes a pass over all that can expire. */
 const EXPIRY_STEP_MS = 50;
 const PENDING_RETRY_MS = 250;
@@ -64,6 +68,8 @@ export class NamePublisher {
   #states = new Map<Bytes, NameState | null>();
   #answers: [Bytes, Bytes | null][] = [];
   #timer: { readonly handle: NodeJS.Timeout; readonly dueMs: number } | undefined;
+  #flushedMs = Infinity;
+  #stalledMs = -Infinity;
   #waiting = 0;
   #isFlushDue = false;
   #isClosed = false;
@@ -122,7 +128,12 @@ export class NamePublisher {
     if (this.#isClosed) return;
     this.#isFlushDue = true;
     this.#expire();
-    this.#small.step((name) => this.#refresh(name));
+    const nowMs = this.#options.nowMs();
+    if (nowMs - this.#flushedMs > STALL.gapMs) this.#stalledMs = nowMs;
+    this.#flushedMs = nowMs;
+    const isAfterStall = nowMs - this.#stalledMs < STALL.rememberedMs;
+    this.#small.step(isAfterStall ? STEP_MS.afterStall : STEP_MS.usual, this.#refresh);
+    if (isAfterStall) this.#large.step(STEP_MS.afterStall, this.#refresh);
     if (this.#states.size + this.#answers.length > 0) {
       this.#options.send({ kind: "names", states: this.#states, answers: this.#answers });
       [this.#states, this.#answers] = [new Map(), []];
@@ -144,7 +155,7 @@ export class NamePublisher {
     clearTimeout(this.#timer?.handle);
     const step = (): void => {
       this.#timer = undefined;
-      this.#large.step((name) => this.#refresh(name));
+      this.#large.step(STEP_MS.usual, this.#refresh);
       this.#flushSoon();
     };
     this.#timer = { handle: setTimeout(step, Math.ceil(afterMs)), dueMs };
@@ -164,7 +175,7 @@ export class NamePublisher {
     return known;
   }
 
-  #refresh(name: Published): void {
+  readonly #refresh = (name: Published): void => {
     const { view, nowMs } = this.#options;
     // The view also keeps an app for its other callers, so it does not drop every name that nobody asks for.
     if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#drop(name);
@@ -178,7 +189,7 @@ export class NamePublisher {
       this.#drop(name);
       this.#report(thrown);
     }
-  }
+  };
 
   /** Replaces `before` with a new reading. Throws `too-many`. */
   #read(question: NameQuestion, before: Published | undefined, askedMs: number): Published | Pending {

@@ -4,7 +4,6 @@ export interface RefreshBudget {
   readonly share: number;
   /** Unused time is saved up to this amount, so that an occasional change is handled at once. */
   readonly burstMs: number;
-  readonly itemsPerStep: number;
 }
 
 /** A longer step was probably paused, and must not hold the queue up for minutes. */
@@ -27,14 +26,14 @@ export class RefreshQueue<T> {
     return this.items.size === 0 ? Infinity : this.#paidAtMs - this.#budget.burstMs / this.#budget.share;
   }
 
-  step(work: (item: T) => void): void {
+  /** Handles at least one item if the budget allows a step. */
+  step(stepMs: number, work: (item: T) => void): void {
     const beganMs = this.#nowMs();
     if (beganMs < this.dueMs) return;
-    let left = this.#budget.itemsPerStep;
     for (const item of this.items) {
-      if (left-- === 0) break;
       this.items.delete(item);
       work(item);
+      if (this.#nowMs() - beganMs >= stepMs) break;
     }
     this.#paidAtMs =
       Math.max(this.#paidAtMs, beganMs) + Math.min(CHARGED_MS_MAX, this.#nowMs() - beganMs) / this.#budget.share;

@@ -21,7 +21,7 @@ export interface EmptiedOptions {
   readonly isInDemand: (app: string) => boolean;
 }
 
-const LIMITS = { changesPerQuestion: 100_000, changesPerStep: 500, apps: EMPTIED_APPS_MAX };
+const LIMITS = { changesPerQuestion: 100_000, changesPerStep: 2000, apps: EMPTIED_APPS_MAX };
 /** After a shorter gap, an agent still learns the true time of every deletion that it has missed. */
 const HARMLESS_GAP_MS = 180_000;
 
@@ -77,9 +77,11 @@ export class EmptiedAppFinder {
     if (start > this.#readUpTo + 1) this.#skipTo(start, sinceMs);
     for (let from = start; from <= last; from += changesPerStep) {
       const to = Math.min(last, from + changesPerStep - 1);
-      for (const change of this.#journal.changesOfAll(sinceMs, from, to).reverse()) this.#add(change);
+      // A new row matters only to an app that has lost an endpoint, so a bulk load is mostly skipped.
+      const changes = this.#journal.changesOfAll(sinceMs, from, to, this.#losses.size > 0);
+      for (const change of changes.reverse()) this.#add(change);
       [this.#readUpTo, this.#lastRead] = [to, this.#changeAt(to)];
-      await slices.next();
+      if (changes.length > 0) await slices.next();
     }
     let rowsRead = 0;
     for (const [app, loss] of this.#losses) {
@@ -109,6 +111,7 @@ export class EmptiedAppFinder {
 
   #add(change: AppChange): void {
     const { app, at, to } = change;
+    if (change.from === null && !this.#losses.has(app)) return;
     const { startedState } = this.#options;
     const effect = effectOnEndpoint(change, startedState);
     if (effect === undefined || appNameProblem(app) !== undefined) return;

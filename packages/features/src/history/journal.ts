@@ -167,8 +167,9 @@ export class HistoryJournal {
   }
 
   /** Those of the changes `first` to `last` that were made from `sinceMs` on, the last one first. */
-  changesOfAll(sinceMs: number, first: number, last: number): AppChange[] {
-    const sql = "SELECT app, at, before, after FROM changes WHERE seq BETWEEN ? AND ? AND at >= ? ORDER BY seq DESC";
+  changesOfAll(sinceMs: number, first: number, last: number, withNewRows = true): AppChange[] {
+    const where = `seq BETWEEN ? AND ? AND at >= ?${withNewRows ? "" : " AND before NOT NULL"}`;
+    const sql = `SELECT app, at, before, after FROM changes WHERE ${where} ORDER BY seq DESC`;
     const rows = this.#sql(sql).raw().all(first, last, sinceMs) as [string, number, string | null, string | null][];
     return rows.map(([app, at, from, to]) => ({ app, at, from: stateIn(from), to: stateIn(to) }));
   }

@@ -17,6 +17,9 @@ import { COUNT_EVERY_MS, inTurns, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } f
 
 type RegionList = Answer<typeof API.listEmptiedApps>;
 
+/** Once one agent has answered, a slow or frozen second one may delay the result only this long. */
+const LONGER_HISTORY_WITHIN_MS = 300;
+
 export interface Emptied {
   readonly summary: EmptiedApps;
   /** By name, in the order of urgency. */
@@ -39,8 +42,7 @@ export class FleetEmptied {
   /** Resolves when the regions have answered, or have had enough time to. */
   async refresh(): Promise<void> {
     const asked = this.#parts.mapped().map(async (region) => {
-      const answer =
-        this.#answers.get(region) ?? new Latest<RegionList>(async (offer) => this.#ask(region, offer), COUNT_EVERY_MS);
+      const answer = this.#answers.get(region) ?? new Latest<RegionList>(async () => this.#ask(region), COUNT_EVERY_MS);
       this.#answers.set(region, answer);
       const answered = answer.refresh(REGION_PATIENCE_MS);
       if (!(await this.#parts.isSilent(region))) await answered;
@@ -82,14 +84,17 @@ export class FleetEmptied {
   }
 
   /** A host that joined a minute ago has not seen an earlier deletion, so further agents are asked, and the longest history wins. */
-  async #ask(region: string, offer: (list: RegionList) => void): Promise<RegionList> {
+  async #ask(region: string): Promise<RegionList> {
     let best: RegionList | undefined;
-    const request = async (client: PatinaClient): Promise<RegionList> => {
-      const list = await client.call(API.listEmptiedApps);
-      if (list.coveredMs > (best?.coveredMs ?? -Infinity)) offer((best = list));
-      return list;
-    };
-    const first = await this.#parts.agents.ask(region, request, ({ coveredMs }) => coveredMs >= EMPTIED_SHOWN_MS);
+    const first = await new Promise<RegionList>((resolve, reject) => {
+      const request = async (client: PatinaClient): Promise<RegionList> => {
+        const list = await client.call(API.listEmptiedApps);
+        if (list.coveredMs > (best?.coveredMs ?? -Infinity)) best = list;
+        setTimeout(resolve, LONGER_HISTORY_WITHIN_MS, list).unref();
+        return list;
+      };
+      this.#parts.agents.ask(region, request, ({ coveredMs }) => coveredMs >= EMPTIED_SHOWN_MS).then(resolve, reject);
+    });
     return best ?? first;
   }
 }

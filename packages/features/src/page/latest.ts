@@ -11,15 +11,14 @@ export class Latest<T> {
   last: { readonly value: T; readonly atMs: number; readonly tookMs: number } | undefined;
   /** Why the last request has failed. */
   failure: string | null = null;
-  readonly #ask: (offer: (value: T) => void) => Promise<T>;
+  readonly #ask: () => Promise<T>;
   readonly #everyMs: number;
   readonly #nowMs: () => number;
   #askedMs = -Infinity;
   #failedMs = -Infinity;
   #running: Promise<void> | undefined;
 
-  /** `ask` may offer a preliminary answer while it waits for a better one. */
-  constructor(ask: (offer: (value: T) => void) => Promise<T>, everyMs: number, nowMs = monotonicMs) {
+  constructor(ask: () => Promise<T>, everyMs: number, nowMs = monotonicMs) {
     this.#nowMs = nowMs;
     this.#ask = ask;
     this.#everyMs = everyMs;
@@ -47,12 +46,10 @@ export class Latest<T> {
   }
 
   async #run(): Promise<void> {
-    const keep = (value: T): void => {
+    try {
+      const value = await this.#ask();
       const atMs = this.#nowMs();
       [this.last, this.failure] = [{ value, atMs, tookMs: Math.ceil(atMs - this.#askedMs) }, null];
-    };
-    try {
-      keep(await this.#ask(keep));
     } catch (thrown) {
       [this.failure, this.#failedMs] = [messageOf(thrown), this.#nowMs()];
     }

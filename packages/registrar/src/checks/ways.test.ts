@@ -83,8 +83,10 @@ test.each([
 
 test("TLS needs a known authority, unless the check says otherwise", async () => {
   const check = { tcp: true, tcp_use_tls: true };
-  expect(await run(check, securePort)).toContain("unable to verify");
-  expect(await run({ http: `https://${WORKER.host}:${securePort}/` }, securePort)).toContain("unable to verify");
+  expect(await run(check, securePort)).toContain("unable to get local issuer certificate");
+  expect(await run({ http: `https://${WORKER.host}:${securePort}/` }, securePort)).toContain(
+    "unable to get local issuer certificate",
+  );
   expect(await run({ ...check, tls_skip_verify: true }, securePort)).toContain("Success");
   vi.stubEnv("SSL_CERT_FILE", join(dir, "company.pem"));
   expect(await run(check, securePort)).toContain("Success");

@@ -1,10 +1,8 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that building and testing use, and only those that are missing.
-# --compiler installs only what the build needs.
 set -euo pipefail
 
-compiler=(python3 make g++)
-packages=("${compiler[@]}" sqlite3 curl jq strace fiu-utils iproute2 nftables faketime bind9-dnsutils
+packages=(python3 make g++ sqlite3 curl jq strace fiu-utils iproute2 nftables faketime bind9-dnsutils
   ceph-mon ceph-osd radosgw # a real S3, 130 MB
   vde-switch vde-wirefilter # delay packets without netem
   e2fsprogs mount perl-base # ext4 images whose power is cut
@@ -20,12 +18,6 @@ packages=("${compiler[@]}" sqlite3 curl jq strace fiu-utils iproute2 nftables fa
   debootstrap               # the system of hosts that boot systemd
   zsh fish                  # shells that complete the command
   chromium libnss3-tools)   # a browser, and certutil for its authorities
-
-case "$*" in
-  "") ;;
-  --compiler) packages=("${compiler[@]}") ;;
-  *) echo "usage: $0 [--compiler]" >&2; exit 2 ;;
-esac
 
 missing=()
 for package in "${packages[@]}"; do

@@ -21,12 +21,15 @@ test("for every commit, CI runs the checks, and every file that is not a proof e
   const withoutProofs = (paths: string[]): string[] => paths.filter((path) => !path.endsWith(".proof.test.ts")).sort();
   expect(withoutProofs(always)).toEqual(withoutProofs([...filesIn("all")]));
   // The full build comes first, since SQLite would be compiled again after a quick one.
-  const commands = readFileSync(join(ROOT, ".ci/run"), "utf8").match(/(?<=^stage ".*" )npm (run )?\S+/gm);
+  const commands = readFileSync(join(ROOT, ".ci/run"), "utf8").match(
+    /(?<=^stage ".*" )npm (run )?\S+|(?<=^start_background ).+|^finish_background/gm,
+  );
   expect(commands).toEqual([
     "npm run build",
-    "npm run check",
+    "node ops/dev/check.mjs",
     "npm test",
     "npm run proof:fleets",
+    "finish_background",
     "npm run proof:turn",
   ]);
 });

@@ -26,9 +26,15 @@ stage() {
   done <"$stage_log"
 }
 
-# start_background COMMAND...: runs one command beside the next stages.
+# start_background COMMAND...: runs one command beside the next stages, on idle processor time. Linux may share the
+# processors among sessions first, so the command gets a session of its own with the lowest priority.
 start_background() {
-  "$@" >"$background_log" 2>&1 &
+  local idle=(nice -n 19)
+  # shellcheck disable=SC2016
+  if [[ -w /proc/self/autogroup ]] && command -v setsid >/dev/null; then
+    idle=(setsid --wait sh -c 'echo 19 >/proc/self/autogroup; exec "$@"' sh nice -n 19)
+  fi
+  "${idle[@]}" "$@" >"$background_log" 2>&1 &
   background_pid=$!
 }
 

@@ -74,7 +74,7 @@ export function dryRunText(plan: RestoredCluster, mode: "restore" | "replace" | 
       ? ""
       : ` Each agent would download ${counted(storedBytes, "byte")} (${counted(checkpoints, "checkpoint")}).`;
   const flag = mode === "restore" && running.length > 0 ? "with --replace instead of --dry-run" : "without --dry-run";
-  return `${remarks(plan)}${cluster} would start generation ${generation} with ${tokens}.${download}
+  return `${remarks(plan)}${cluster} would start generation ${generation} with ${rowsText(rows)} and ${tokens}.${download}
 Nothing was changed. To carry out the plan, run the command again ${flag}.\n`;
 }
 

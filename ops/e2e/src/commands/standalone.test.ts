@@ -74,7 +74,9 @@ test("the apps commands, the timeline and verify work through the workers", SLOW
 test("the fleet's directory is used if nothing else names a fleet", SLOW, async () => {
   await outputOf(fleet.provision("list"));
   const env = { ...fleet.env, PATINA_ADDR: undefined, PATINA_IDENTITY: undefined };
-  expect(await outputOf(runPatina(["status"], env))).toMatch(/^cluster.*\niad +3 of 3 +2 .*\n$/);
+  expect(await outputOf(runPatina(["status"], env))).toMatch(
+    /^cluster.*\niad +3 of 3 +2 .*\n\nThe fleet is healthy\.\n$/,
+  );
 });
 
 test("a worker answers the page's routes as the contract says", async () => {

@@ -191,7 +191,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     expect(await fleet.host("fra-1").digest()).toMatchObject({ digest });
 
     const plan = await page.next("region restore", FRA);
-    for (const part of ["machines 16", "generation"]) expect(plan).toContain(part);
+    for (const part of ["16 rows in machines", "generation"]) expect(plan).toContain(part);
     expect(await page.next("region restore", FRA)).toContain("as generation 2");
     await page.next("verify");
     expect(await fleet.host("fra-1").digest()).toMatchObject({ digest });

@@ -37,7 +37,7 @@ async function install(site: AsPrinted, host: Host): Promise<void> {
     "gossip.seeds": site.fleet.hosts(cluster).map(gossipOf),
     "api.advertise": apiOf(host),
     "checkpoint.store": undefined,
-    ...(isRouter ? { "dns.domain": undefined } : ofWorker),
+    ...(isRouter ? { worker: name, "dns.domain": undefined } : ofWorker),
   });
   writeFileSync(host.config, config);
   const unit = readFileSync(join(site.installed, `infra/systemd/patina-${role}${isRouter ? "" : "@"}.service`), "utf8");
@@ -111,6 +111,6 @@ test(
 );
 
 test("an example configuration is changed only where it says so", () => {
-  const changes = { "gossip.address": "0.0.0.0:1" };
+  const changes = { worker: "router-2", "gossip.address": "0.0.0.0:1" };
   expect(() => configureExample("global", "global", changes)).toThrow("gossip.advertise has to be changed");
 });

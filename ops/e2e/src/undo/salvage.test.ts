@@ -91,7 +91,7 @@ describe("salvaged rows", { timeout: 120_000 }, () => {
     const path = `${nodeDir}.replaced-by-generation-2/state.abandoned-3.ndjson`;
     expect(JSON.parse(await outputOf(salvage("dismiss")))).toMatchObject([{ agent: "iad-2", path }]);
     expect(existsSync(path)).toBe(true);
-    expect(await outputOf(fleet.patina("status"))).toMatch(/warning +iad iad-1, iad-2: .*--rollback 2/);
+    expect(await outputOf(fleet.patina("status"))).toMatch(/note +iad iad-1, iad-2: .*--rollback 2/);
     expect(outcomesOf(await salvage("replay"))).toEqual({ status: 0 });
 
     const replay = async (...flags: string[]) => salvage("replay", "--rollback", "2", ...flags);

@@ -265,5 +265,5 @@ test("a removed host stays out after a new one has taken its name, also over a r
 test("a region's drain that finds no router fails as unreachable, so that a script tries it again", async () => {
   await fleet.killAgents("global");
   const { status, stderr } = await fleet.patina("region", "drain", "--region", "iad");
-  expect([status, stderr]).toEqual([EXIT.unreachable, expect.stringContaining("no router answers")]);
+  expect([status, stderr]).toEqual([EXIT.unreachable, expect.stringContaining("could not be checked")]);
 });

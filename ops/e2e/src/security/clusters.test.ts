@@ -43,7 +43,14 @@ const FOR_GUESTS: Readonly<Record<string, readonly string[]>> = {
       "queries",
     ],
     ...["border", "border/routers", "border/doubts", "overview", "restore-points", "restore-points/none"],
-    ...["checkpoints/none/beyond", "link", "timeline", "overview/hurt-apps", "overview/workers/none"],
+    ...[
+      "checkpoints/none/beyond",
+      "link",
+      "timeline",
+      "overview/emptied-apps",
+      "overview/hurt-apps",
+      "overview/workers/none",
+    ],
   ],
   global: [
     ...["apps/none/placement", "consul", "apps/none/endpoints", "regions", "members", "index", "placements"],

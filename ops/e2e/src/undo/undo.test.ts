@@ -50,7 +50,7 @@ describe("an undo", { timeout: 120_000 }, () => {
     expect(await machines("a")).toEqual(["a2 iad-2 666", "a3 iad-2 666", "a4 iad-1 1", "a5 iad-2 1"]);
 
     await Promise.all([put(2, "a", "a3", 7), drop(1, "a4")]);
-    const offered = /add: (.*)/.exec(stderr)?.[1]?.split(" ") ?? [];
+    const offered = /patina region undo .* (--to .*)/.exec(stderr)?.[1]?.split(" ") ?? [];
     expect(await undo(id, ...offered)).toEqual({ status: 0, insert: 1, update: 1, delete: 1, newer: 2 });
     expect(await machines("a")).toEqual(["a1 iad-1 1", "a2 iad-2 1", "a3 iad-2 7"]);
   });

@@ -102,3 +102,19 @@ test.each([
   const { problems, services } = await listWith({ [name]: text });
   expect([problems, services.length]).toEqual([[expect.stringContaining(problem)], count]);
 });
+
+test("the watch reports the deletion of a file that only the registrar's own look has seen", async () => {
+  const files = new ServiceFiles(dir, { dir: state, worker: "w" }, false, HCL_PROGRAM);
+  const stop = new AbortController();
+  let changes = 0;
+  const watching = files.watch(() => changes++, stop.signal);
+  await files.list();
+  writeFileSync(join(dir, "web.json"), JSON.stringify({ name: "web" }));
+  await files.list();
+  expect(idsIn(await files.list())).toEqual(["web"]);
+  changes = 0;
+  rmSync(join(dir, "web.json"));
+  await expect.poll(() => changes).toBe(1);
+  stop.abort();
+  await watching;
+});

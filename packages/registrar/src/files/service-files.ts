@@ -36,6 +36,9 @@ export class ServiceFiles implements Source {
   #good: LastGood | undefined;
   #readings = new Map<string, Reading>();
   #last: Promise<unknown> = Promise.resolve();
+  /** The result of the latest look as text, whether the registrar or the watch asked for it. */
+  #lastResult = "";
+  #onChanged: (() => void) | undefined;
 
   /** `takesReports`: services can report to TTL checks. Throws `config-invalid`. */
   constructor(dir: string, place: StatePlace, takesReports: boolean, hclProgram?: URL) {
@@ -51,16 +54,25 @@ export class ServiceFiles implements Source {
   /** One look at a time, so that an older one never overwrites a newer. */
   async list(): Promise<Listing> {
     const listing = this.#last.then(async () => this.#look());
-    this.#last = listing.catch(() => undefined); // Its caller gets the error.
+    this.#last = listing.catch(messageOf).then((result) => this.#reportIfChanged(JSON.stringify(result)));
     return listing;
   }
 
   async watch(onChanged: () => void, signal: AbortSignal): Promise<void> {
-    for (let before = ""; !signal.aborted; await delay(LOOK_EVERY_MS, undefined, { signal }).catch(() => undefined)) {
-      const now = JSON.stringify(await this.list().catch(messageOf));
-      if (now !== before) onChanged();
-      before = now;
+    this.#onChanged = onChanged;
+    while (!signal.aborted) {
+      await this.list().catch(() => undefined); // The registrar is woken, and gets the error from its own call.
+      await delay(LOOK_EVERY_MS, undefined, { signal }).catch(() => undefined);
     }
+  }
+
+  /**
+   * Compares with the latest look of any caller. If the watch compared only its own looks, a file that the registrar had read
+   * between two of them could be deleted unnoticed.
+   */
+  #reportIfChanged(result: string): void {
+    if (result !== this.#lastResult) this.#onChanged?.();
+    this.#lastResult = result;
   }
 
   async #look(): Promise<Listing> {

@@ -126,9 +126,10 @@ export class KnownNames<Prepared> {
       if (before !== undefined) before.isCurrent = isCurrent;
       if (meaning === undefined || meaning === before?.meaning) continue;
       // A name has its exact key until the routers have told its other spellings.
-      const { turns = [], reportedIn } = before ?? this.#names.get(exactKey(key)) ?? {};
+      const { turns = [] } = before ?? this.#names.get(exactKey(key)) ?? {};
       const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);
-      this.#names.set(key, { key, turns, meaning, prepared, isCurrent, reportedIn });
+      // Use is reported by key, so a name whose key has changed must be reported again.
+      this.#names.set(key, { key, turns, meaning, prepared, isCurrent, reportedIn: before?.reportedIn });
     }
     for (const [key, state] of states) if (state === null) this.#names.delete(key);
     for (const [name, key] of answers) {

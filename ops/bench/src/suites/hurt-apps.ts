@@ -8,6 +8,7 @@ import type { Suite } from "./suite.js";
 
 const ROUNDS = 5;
 const ROWS_PER_LOAD = 5000;
+const SCALE_DOWN_SECONDS = 50;
 const WITHIN_MS = 600_000;
 const GOAL = { of: "value", atMost: 2 } as const;
 /** Other answers are asked for at this pace, for this long. */
@@ -29,7 +30,7 @@ export const hurtAppsSuite: Suite = async ({ isQuick }) => {
     await until("the index has all apps", async () => (await router.metric("patina_map_apps")) === apps, WITHIN_MS);
     await fleet.untilEqual("iad", WITHIN_MS);
     await until("all apps are counted", async () => (await hurt()).uncounted.length === 0, WITHIN_MS);
-    await load(staying, apps / 10, apps / 5, "stopped");
+    await scaleToZero(staying, apps / 10, apps / 5);
     await fleet.untilEqual("iad", WITHIN_MS);
     const emptied = new RegExp(`${(apps / 10).toLocaleString("en-US")} apps lost their last endpoint`);
     const scaledToZero = await firstScreens(fleet, emptied, `${apps / 10} of ${apps} apps scaled to zero`);
@@ -78,6 +79,15 @@ async function firstScreens(fleet: Fleet, wanted: RegExp, situation: string): Pr
     figure({ name: "its length", unit: "lines", values: lines }),
     figureAlone({ name: "the data of the page's first view", unit: "s", values: page }, GOAL),
   ];
+}
+
+/** Stops an equal share of the apps each second. */
+async function scaleToZero(worker: Host, from: number, to: number): Promise<void> {
+  const [beganMs, share] = [performance.now(), (to - from) / SCALE_DOWN_SECONDS];
+  for (let second = 0; second < SCALE_DOWN_SECONDS; second++) {
+    await delay(Math.max(0, beganMs + second * 1000 - performance.now()));
+    await load(worker, from + second * share, from + (second + 1) * share, "stopped");
+  }
 }
 
 async function load(worker: Host, from: number, to: number, state = "started"): Promise<void> {

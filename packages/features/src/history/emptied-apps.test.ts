@@ -72,3 +72,13 @@ test.each([{ apps: 10 }, { changesPerQuestion: 10 }])("beyond %o it keeps the ne
   expect([apps.length <= 10, apps.at(-1)?.app, isWhole]).toEqual([true, "app-29", false]);
   expect(await finder.find(75 * MINUTE)).toMatchObject({ apps: [], isWhole: true });
 });
+
+test("a question during a background read also gets the changes made since that read began", async () => {
+  const journal = new HistoryJournal(":memory:", 0);
+  const finder = new EmptiedAppFinder(journal, OPTIONS);
+  for (let n = 0; n < 600; n++) write(journal, `1 app-${n}/a started; 58 app-${n}/a stopped`);
+  const reading = finder.readAhead(60 * MINUTE);
+  write(journal, "59 late/a started; 59 late/a");
+  expect(await emptiedAt(finder, 60)).toHaveLength(601);
+  await reading;
+});

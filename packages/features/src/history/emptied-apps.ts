@@ -1,6 +1,6 @@
 /**
- * Finds the apps of this region that have recently lost their last endpoint. It reads the journal only when somebody asks, and then
- * only the changes since the previous question, so writes pay nothing for it.
+ * Finds the apps of this region that have recently lost their last endpoint. It reads each change of the journal once, either when
+ * somebody asks or in the background after many changes, so no write waits for it.
  */
 import { appNameProblem } from "@patina/base";
 import { type Answer, type Api, EMPTIED_APPS_MAX } from "@patina/contract";
@@ -21,7 +21,9 @@ export interface EmptiedOptions {
   readonly isInDemand: (app: string) => boolean;
 }
 
-const LIMITS = { changesPerQuestion: 100_000, changesPerStep: 2000, apps: EMPTIED_APPS_MAX };
+const LIMITS = { changesPerQuestion: 100_000, changesPerStep: 200, apps: EMPTIED_APPS_MAX };
+/** A question can read this many changes without a noticeable delay. */
+const UNREAD_CHANGES_MAX = 1000;
 /** After a shorter gap, an agent still learns the true time of every deletion that it has missed. */
 const HARMLESS_GAP_MS = 180_000;
 
@@ -50,18 +52,27 @@ export class EmptiedAppFinder {
     this.#limits = limits;
   }
 
+  /** Call this regularly. Otherwise the first `patina status` after 10,000 apps have stopped would time out while they are read. */
+  async readAhead(nowMs: number): Promise<void> {
+    if (this.#journal.sequence.last - this.#readUpTo > UNREAD_CHANGES_MAX) await this.#read(nowMs - EMPTIED_SHOWN_MS);
+  }
+
   async find(nowMs: number): Promise<Answer<Api["listEmptiedApps"]>> {
     const sinceMs = nowMs - EMPTIED_SHOWN_MS;
-    await (this.#reading ??= this.#catchUp(sinceMs).finally(() => (this.#reading = undefined)));
+    await this.#reading; // A read that is under way does not include the latest changes.
+    await this.#read(sinceMs);
     const apps = [];
     for (const [app, { machines, atMs, isEmptied }] of this.#losses) {
-      if (atMs < sinceMs) this.#losses.delete(app);
-      else if (isEmptied === true)
+      if (atMs >= sinceMs && isEmptied === true)
         apps.push({ app, agoMs: Math.max(0, nowMs - atMs), inDemand: this.#options.isInDemand(app), ...machines });
     }
     const gap = this.#journal.gaps().findLast(({ from, to }) => to - from > HARMLESS_GAP_MS);
     const coveredMs = nowMs - Math.max(sinceMs, this.#journal.completeSinceMs, gap?.to ?? 0);
     return { apps, isWhole: this.#incompleteUntilMs < sinceMs, coveredMs };
+  }
+
+  async #read(sinceMs: number): Promise<void> {
+    await (this.#reading ??= this.#catchUp(sinceMs).finally(() => (this.#reading = undefined)));
   }
 
   async #catchUp(sinceMs: number): Promise<void> {
@@ -81,11 +92,12 @@ export class EmptiedAppFinder {
       const changes = this.#journal.changesOfAll(sinceMs, from, to, this.#losses.size > 0);
       for (const change of changes.reverse()) this.#add(change);
       [this.#readUpTo, this.#lastRead] = [to, this.#changeAt(to)];
-      if (changes.length > 0) await slices.next();
+      await slices.next();
     }
     let rowsRead = 0;
     for (const [app, loss] of this.#losses) {
-      if (loss.isEmptied !== undefined) continue;
+      if (loss.atMs < sinceMs) this.#losses.delete(app);
+      if (loss.atMs < sinceMs || loss.isEmptied !== undefined) continue;
       loss.isEmptied = true;
       for (const machine of this.#journal.machinesOf(app)) {
         rowsRead++;

@@ -1,17 +1,12 @@
 /** Records what ran where: each worker keeps a journal, and routers merge those of all regions. Manual: ops/guide/use/history.md. */
-import { serve } from "@patina/api";
-import { witnessedMsOf } from "@patina/base";
-import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
-import { startedStateOf } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
 import { z } from "zod";
 import type { GlobalContext, RegionalContext } from "../context.js";
 import { notConfigured } from "../on-demand.js";
 import { changesIn, machinesAt } from "./answers.js";
-import { EmptiedAppFinder } from "./emptied-apps.js";
+import { addEmptiedRoute } from "./emptied-route.js";
 import { fleetHistory } from "./fleet-history.js";
-import type { HistoryJournal } from "./journal.js";
 import type { AskJournal } from "./recorder.js";
 import { addHistoryRoutes, addTimelineRoute, type HistoryPort } from "./routes.js";
 import { fleetTimeline, regionTimeline } from "./timeline.js";
@@ -54,24 +49,9 @@ export const regionalHistory: Feature<RegionalContext, typeof sections> = {
     };
     addHistoryRoutes(routes, history, wallMs);
     addTimelineRoute(routes, async (range) => regionTimeline(daemon, ask, range), wallMs);
-    addEmptiedRoute(context, ask);
+    addEmptiedRoute(context, recorder);
   },
 };
-
-function addEmptiedRoute({ routes, endpointRules, view }: RegionalContext, ask: AskJournal): void {
-  const options = { startedState: startedStateOf(endpointRules), isInDemand: (app: string) => view.isFollowed(app) };
-  const unrecorded = Object.keys(endpointRules.only).find((column) => column.toLowerCase() !== "state");
-  const limitation = unrecorded && `endpoints.only uses the column ${unrecorded}, which the history does not record`;
-  // A damaged journal is replaced by a new one, which is read from its beginning.
-  const finders = new WeakMap<HistoryJournal, EmptiedAppFinder>();
-  serve(routes, API.listEmptiedApps, async () =>
-    ask(async (journal) => {
-      const finder = finders.get(journal) ?? new EmptiedAppFinder(journal, options);
-      finders.set(journal, finder);
-      return { ...(await finder.find(Math.floor(witnessedMsOf(systemNow())))), limitation };
-    }),
-  );
-}
 
 export const globalHistory: Feature<GlobalContext> = {
   sections: {},

@@ -82,6 +82,11 @@ export class Recorder {
     if (waiting !== undefined && this.#restartingLog === waiting) throw notReady("is waiting for the disk");
     const hasNews = waiting !== undefined || this.#journal?.hasUnsaved === true;
     if (hasNews && this.#scan === undefined && !this.#isClosing) this.#step("and save");
+    return this.askAtOnce(question);
+  };
+
+  /** Like `ask`, but it neither records waiting changes nor waits for the disk. The caller must report a `backlog` itself. */
+  readonly askAtOnce: AskJournal = async (question) => {
     const journal = this.#journal;
     if (journal === undefined || this.#scan !== undefined || this.#hasOverflowed || !this.#daemon.hasSynced)
       throw notReady(this.#failure);
@@ -93,6 +98,11 @@ export class Recorder {
       throw journal === this.#journal ? thrown : notReady(this.#failure);
     }
   };
+
+  /** The number of changes that wait to be recorded, or 0 if there are so few that `ask` would record them first. */
+  get backlog(): number {
+    return this.#queue.length > ROWS_AT_ONCE ? this.#queue.length : 0;
+  }
 
   async close(): Promise<void> {
     this.#isClosing = true;

@@ -1,0 +1,45 @@
+/** Serves the list of this region's apps that have just lost their last endpoint, and says when that list may be incomplete. */
+import { serve } from "@patina/api";
+import { witnessedMsOf } from "@patina/base";
+import { API } from "@patina/contract";
+import { startedStateOf } from "@patina/endpoints";
+import { everySecondsAlone, systemNow } from "@patina/system";
+import type { RegionalContext } from "../context.js";
+import { notConfigured } from "../on-demand.js";
+import { EmptiedAppFinder } from "./emptied-apps.js";
+import type { HistoryJournal } from "./journal.js";
+import type { Recorder } from "./recorder.js";
+
+const READ_AHEAD_EVERY_SECONDS = 2;
+const nowMs = (): number => Math.floor(witnessedMsOf(systemNow()));
+
+/** `recorder` is undefined if the history is turned off. */
+export function addEmptiedRoute(context: RegionalContext, recorder: Recorder | undefined): void {
+  const { daemon, routes, endpointRules, view } = context;
+  const options = { startedState: startedStateOf(endpointRules), isInDemand: (app: string) => view.isFollowed(app) };
+  const unrecorded = Object.keys(endpointRules.only).find((column) => column.toLowerCase() !== "state");
+  const limitation = unrecorded && `endpoints.only uses the column ${unrecorded}, which the history does not record`;
+  // A damaged journal is replaced by a new one, which is read from its beginning.
+  const finders = new WeakMap<HistoryJournal, EmptiedAppFinder>();
+  const finderOf = (journal: HistoryJournal): EmptiedAppFinder => {
+    const finder = finders.get(journal) ?? new EmptiedAppFinder(journal, options);
+    finders.set(journal, finder);
+    return finder;
+  };
+
+  serve(routes, API.listEmptiedApps, async () => {
+    if (recorder === undefined) throw notConfigured("history", "history.enabled");
+    const find = async (journal: HistoryJournal) => finderOf(journal).find(nowMs());
+    const { backlog } = recorder;
+    if (backlog === 0) return { ...(await recorder.ask(find)), limitation };
+    const behind = `its history is still recording ${backlog.toLocaleString("en-US")} changes`;
+    return { ...(await recorder.askAtOnce(find)), isWhole: false, limitation: limitation ?? behind };
+  });
+
+  if (recorder === undefined) return;
+  const readAhead = async (): Promise<void> =>
+    recorder
+      .askAtOnce(async (journal) => finderOf(journal).readAhead(nowMs()))
+      .catch((err: unknown) => daemon.log.debug({ err }, "cannot read the history ahead of a request"));
+  daemon.onStop(everySecondsAlone(READ_AHEAD_EVERY_SECONDS, readAhead));
+}

@@ -33,7 +33,7 @@ test("a bug is refused if its text is missing or not unique", () => {
 test("the page of evidence names one planted bug for each guarantee, and each name selects that bug alone", () => {
   const rowsOf = (page: string): string[] => {
     const [table = ""] =
-      /^\| guarantee .*?\n\n/ms.exec(readFileSync(join(root, "ops/guide/reference", page), "utf8")) ?? [];
+      /^\| Guarantee .*?\n\n/ms.exec(readFileSync(join(root, "ops/guide/reference", page), "utf8")) ?? [];
     return table.trim().split("\n").slice(2);
   };
   const named = rowsOf("evidence.md").map((row) => row.split("|")[3]?.trim().slice(1, -1) ?? "");

@@ -3,6 +3,7 @@ export { consul } from "@patina/features/consul";
 export { corrosion } from "@patina/features/corrosion";
 export { dns } from "@patina/features/dns";
 export { globalHistory } from "@patina/features/history";
+export { globalOverview } from "@patina/features/overview";
 export { globalPage } from "@patina/features/page";
 export { postgres } from "@patina/features/postgres";
 export { prometheus } from "@patina/features/prometheus";

@@ -1,6 +1,6 @@
 /** Records this router's name in the global tier, so that commands and the page can name it even while it is down. */
 import type { Daemon } from "@patina/daemon";
-import { WORKERS_TABLE_NAME } from "@patina/store";
+import { WORKERS_TABLE_NAME } from "@patina/database";
 import { everySeconds, type Stop } from "@patina/system";
 
 /**

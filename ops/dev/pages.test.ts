@@ -94,7 +94,7 @@ describe("documentation refers only to things that exist", needs("git"), () => {
   test.each([
     ["[a page](ops/guide/nowhere.md)", "no ops/guide/nowhere.md behind a link"],
     ["[a heading](#nowhere)", "no README.md#nowhere behind a link"],
-    ["in `packages/store/src/nowhere.ts`", "no packages/store/src/nowhere.ts"],
+    ["in `packages/database/src/nowhere.ts`", "no packages/database/src/nowhere.ts"],
     ["in `replica/nowhere.ts`", "no file ends with replica/nowhere.ts"],
     ["see `nowhere-at-all.ts`", "no file is called nowhere-at-all.ts"],
     ["`npm run nothing`", "no npm script nothing"],

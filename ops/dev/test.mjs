@@ -1,5 +1,5 @@
 /**
- * `npm test` runs the quick tests. `npm test -- packages/store`, or any arguments of vitest, runs only those tests.
+ * `npm test` runs the quick tests. `npm test -- packages/database`, or any arguments of vitest, runs only those tests.
  * The last line is the count.
  *
  * `npm run proof` runs all other files, and tests with two sizes at their full one. `npm run proof:fleets` is the part of it that CI

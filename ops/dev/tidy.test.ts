@@ -36,11 +36,11 @@ interface Held {
   readonly good: readonly (readonly [path: string, text: string])[];
 }
 
-const STORE = "packages/store/src/commit.ts";
+const STORE = "packages/database/src/commit.ts";
 const GOSSIP = "packages/gossip/src/need.ts";
 const line = "let a;\n";
 
-const TEST = "packages/store/src/commit.test.ts";
+const TEST = "packages/database/src/commit.test.ts";
 
 const HOUSE_RULES: readonly Held[] = [
   {
@@ -66,7 +66,7 @@ const HOUSE_RULES: readonly Held[] = [
       ["regional/src/main.ts", `import { a } from "@patina/global";`],
       ["packages/checkpoint/src/driver.ts", `export * from "@patina/sim";`],
       [STORE, `const a = await import("@patina/replication");`],
-      ["packages/base/src/ids.ts", `type A = import("@patina/store").Store;`],
+      ["packages/base/src/ids.ts", `type A = import("@patina/database").Store;`],
       ["packages/api/src/routes.ts", `import { a } from "@patina/cli";`],
       [STORE, `import "@patina/nowhere";`],
     ],
@@ -84,8 +84,8 @@ const HOUSE_RULES: readonly Held[] = [
     bad: [
       [GOSSIP, `import { createHash } from "node:crypto";`],
       [GOSSIP, `import { z } from "zod";`],
-      ["packages/replication/src/agent.ts", `import type { Store } from "@patina/store";`],
-      ["packages/replication/src/agent.test.ts", `import { openStore } from "@patina/store";`],
+      ["packages/replication/src/agent.ts", `import type { Store } from "@patina/database";`],
+      ["packages/replication/src/agent.test.ts", `import { openStore } from "@patina/database";`],
     ],
     good: [
       ["packages/replication/src/agent.ts", `import { a } from "@patina/base";\nimport { b } from "./b.js";`],
@@ -100,11 +100,11 @@ const HOUSE_RULES: readonly Held[] = [
       [STORE, `import { a } from "@patina/base/testing";`],
       [STORE, `import { a } from "../../base/src/ids.js";`],
       [STORE, `import { a } from "./index.js";`],
-      [STORE, `import { a } from "@patina/store";`],
+      [STORE, `import { a } from "@patina/database";`],
     ],
     good: [
       [STORE, `import { a } from "@patina/base";\nimport { b } from "./schema/parse.js";`],
-      ["packages/store/src/commit.test.ts", `import { a } from "@patina/base/testing";`],
+      ["packages/database/src/commit.test.ts", `import { a } from "@patina/base/testing";`],
       ["ops/cli/src/commands/members.ts", `import { a } from "@patina/api/client";`],
     ],
   },
@@ -125,7 +125,7 @@ const HOUSE_RULES: readonly Held[] = [
     sentence: "stores of checkpoints are opened in one file",
     rule: storesOpenInOneFile,
     bad: [["ops/cli/src/main.ts", `import { openCheckpointStore } from "@patina/checkpoint";`]],
-    good: [["packages/recovery/src/store/open-store.ts", `import { openCheckpointStore } from "@patina/checkpoint";`]],
+    good: [["packages/backup/src/store/open-store.ts", `import { openCheckpointStore } from "@patina/checkpoint";`]],
   },
   {
     sentence: "the product changes files through the durable helpers",
@@ -138,7 +138,7 @@ const HOUSE_RULES: readonly Held[] = [
       [STORE, `import { promises } from "node:fs";`],
       [STORE, `const fs = await import("node:fs");`],
       ["ops/cli/src/main.ts", `import { mkdirSync } from "node:fs";`],
-      ["packages/recovery/src/undo/past.ts", `import { rmSync, writeFileSync } from "node:fs";`],
+      ["packages/restore/src/undo/past.ts", `import { rmSync, writeFileSync } from "node:fs";`],
     ],
     good: [
       [STORE, `import { openSync, readFileSync } from "node:fs";\nopenSync(path, "r");`],
@@ -193,7 +193,7 @@ const HOUSE_RULES: readonly Held[] = [
     rule: testsNeedTheirPrograms,
     bad: [
       ["ops/cli/src/names.int.test.ts", `await runCommand("dig", ["@127.0.0.1"]);`],
-      ["packages/store/src/testing/trace.ts", `spawnSync("strace", ["-V"]);`],
+      ["packages/database/src/testing/trace.ts", `spawnSync("strace", ["-V"]);`],
       ["ops/cli/src/names.int.test.ts", `test("a", needs("curl"), () => {\n  execFileSync("jq", ["."]);\n});`],
     ],
     good: [
@@ -245,19 +245,19 @@ const HOUSE_RULES: readonly Held[] = [
     ],
     good: [
       [STORE, `function a() {\n${line.repeat(68)}}`],
-      ["packages/store/src/commit.test.ts", `describe("a", () => {\n${line.repeat(90)}});`],
+      ["packages/database/src/commit.test.ts", `describe("a", () => {\n${line.repeat(90)}});`],
     ],
   },
   {
     sentence: "a file is named after what is in it",
     rule: namesSaySomething,
     bad: [
-      ["packages/store/src/utils.ts", ""],
-      ["packages/store/src/types.ts", ""],
-      ["packages/store/src/common/rows.ts", ""],
-      ["packages/store/src/helpers.test.ts", ""],
+      ["packages/database/src/utils.ts", ""],
+      ["packages/database/src/types.ts", ""],
+      ["packages/database/src/common/rows.ts", ""],
+      ["packages/database/src/helpers.test.ts", ""],
     ],
-    good: [["packages/store/src/column-types.ts", ""]],
+    good: [["packages/database/src/column-types.ts", ""]],
   },
   {
     sentence: "a file opens with a comment",
@@ -301,7 +301,7 @@ test("finds the source files", () => {
 
 test("a package references the packages that it imports", () => {
   expect(missingReferences(root, sources).join("\n")).toBe("");
-  expect(missingReferences(root, [parse(GOSSIP, `import "@patina/store";`)])).toHaveLength(1);
+  expect(missingReferences(root, [parse(GOSSIP, `import "@patina/database";`)])).toHaveLength(1);
 });
 
 test("every exception to the durable helpers is still needed", () => {
@@ -311,7 +311,7 @@ test("every exception to the durable helpers is still needed", () => {
 
 test("folders of a package do not import each other both ways", () => {
   expect(twoWayFolders(sources).join("\n")).toBe("");
-  const file = (path: string, module: string): Source => parse(`packages/store/src/${path}`, `import "${module}";`);
+  const file = (path: string, module: string): Source => parse(`packages/database/src/${path}`, `import "${module}";`);
   const there = file("rows/rows.ts", "../log/origins.js");
   expect(twoWayFolders([there, file("log/origins.ts", "../rows/codec.js")])).toHaveLength(1);
   expect(twoWayFolders([there, file("log/origins.test.ts", "../rows/codec.js")])).toEqual([]);

@@ -11,7 +11,7 @@ import { partOf, type RowWrite } from "@patina/base";
 import type { Answer, API } from "@patina/contract";
 import { placementWrites, Rib } from "@patina/placement";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { createLogger } from "@patina/telemetry";
 import { INDEX } from "../tier.js";
 import { addAuditRoutes } from "./audit-routes.js";

@@ -1,7 +1,7 @@
 /** Reads the index rows for the map from this agent's database. */
 import { must, type SqlValue } from "@patina/base";
 import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/placement";
-import { decodeKey, encodeKey, type SqliteStore } from "@patina/store";
+import { decodeKey, encodeKey, type SqliteStore } from "@patina/database";
 import { Slices } from "@patina/system";
 
 /** Selects one region. The region is the last part of the key, and there may be many rows of others. */

@@ -5,7 +5,7 @@
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, exactInteger, exactReal, plainNumber } from "@patina/base";
 import { API } from "@patina/contract";
-import type { Token } from "@patina/store";
+import type { Token } from "@patina/database";
 
 /** Throws `bad-request` at once for bad quotes. The result asks an agent for its schema only if a value depends on its column,
  * and throws `bad-request` if it then has no agent of the region. */
@@ -54,7 +54,7 @@ function numberOf(text: string): bigint | number {
 /** The numbers of the parameters that are stored in a column of text, or compared with one. */
 async function textParameters(sql: string, schemaSql: string): Promise<Set<number | undefined>> {
   // Loaded on demand: it takes as long as the rest of the command.
-  const { assignmentsOf, kindOf, nameOf, numberParameters, parseSchema, tokenize } = await import("@patina/store");
+  const { assignmentsOf, kindOf, nameOf, numberParameters, parseSchema, tokenize } = await import("@patina/database");
   const tokens = tokenize(sql);
   const mentioned = new Set(tokens.map((token) => nameOf(token)?.toLowerCase()));
   const { tables, views } = parseSchema(schemaSql);

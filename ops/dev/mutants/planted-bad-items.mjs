@@ -27,10 +27,10 @@ export const PLANTED_BAD_ITEMS = [
   },
   {
     name: "a change that cannot be applied holds up its writer's next ones",
-    file: "packages/store/src/apply/remote-applier.ts",
+    file: "packages/database/src/apply/remote-applier.ts",
     from: "if (refusal?.isLeft === true) {",
     to: "if (refusal !== undefined) {",
-    test: "packages/store/src/proof/bad-changes.test.ts",
+    test: "packages/database/src/proof/bad-changes.test.ts",
   },
   {
     name: "an invalid authority file ends the reading of the others",

@@ -4,10 +4,10 @@ const SYNCS = "ops/e2e/src/region/slow-disk.test.ts";
 export const PLANTED_BUSY = [
   {
     name: "busy: overwritten rows cost an answer to a member nothing",
-    file: "packages/store/src/log/extract.ts",
+    file: "packages/database/src/log/extract.ts",
     from: "lookups: keys.length",
     to: "lookups: rows.length",
-    test: "packages/store/src/log/extract.test.ts",
+    test: "packages/database/src/log/extract.test.ts",
   },
   {
     name: "busy: the main thread syncs the file of followed apps",

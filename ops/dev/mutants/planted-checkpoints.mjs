@@ -1,6 +1,6 @@
 /** Planted bugs in checkpoints. */
 const CHECKPOINT = "packages/checkpoint/src";
-const STORE = "packages/store/src";
+const STORE = "packages/database/src";
 const RETENTION = `${CHECKPOINT}/retention/retention.test.ts`;
 const COLLECTION = `${CHECKPOINT}/gc/gc.test.ts`;
 const SCHEDULE = `${CHECKPOINT}/schedule/schedule.test.ts`;
@@ -8,7 +8,7 @@ const RESTORE = `${CHECKPOINT}/restoring/restore.test.ts`;
 const SEALING = `${CHECKPOINT}/sealing/sealing.test.ts`;
 const TAKING = `${CHECKPOINT}/checkpoint.test.ts`;
 const HISTORIES = "ops/sim/src/explore/checkpoints/checkpoints.test.ts";
-const STARTING = "packages/recovery/src/restoring/prepare-data-dir.test.ts";
+const STARTING = "packages/backup/src/restoring/prepare-data-dir.test.ts";
 const DIRECTORY = `${CHECKPOINT}/file/shared-directory.test.ts`;
 const FENCE = `${STORE}/log/generation-fence.test.ts`;
 const DELTA = `${STORE}/proof/delta.test.ts`;
@@ -93,17 +93,17 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "the rows of a node that missed a rollback are not saved",
-    file: "packages/recovery/src/restoring/prepare-data-dir.ts",
+    file: "packages/backup/src/restoring/prepare-data-dir.ts",
     from: "if (await beginFromIntact(start, objects, now, fence)) return;",
     to: "if (await beginFromIntact(start, objects, now, undefined)) return;",
     test: STARTING,
   },
   {
     name: "a delta after a divergence builds on the checkpoints before it",
-    file: "packages/recovery/src/taking/divergence.ts",
+    file: "packages/backup/src/taking/divergence.ts",
     from: "return baseTakenAtMs > this.#lastMs;",
     to: "return baseTakenAtMs > 0 || this.#lastMs > 0;",
-    test: "packages/recovery/src/taking/divergence.test.ts",
+    test: "packages/backup/src/taking/divergence.test.ts",
   },
   {
     name: "a checkpoint that builds on a damaged one is tried",
@@ -114,10 +114,10 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "an agent starts from the intact part of a damaged checkpoint",
-    file: "packages/recovery/src/restoring/prepare-data-dir.ts",
+    file: "packages/backup/src/restoring/prepare-data-dir.ts",
     from: "await assertNoLoss(start, objects, search, branches).catch(copyOrThrow);",
     to: "",
-    test: "packages/recovery/src/restoring/no-loss.test.ts",
+    test: "packages/restore/src/with-backup/no-loss.test.ts",
   },
   {
     name: "the copies of the records are never renewed",
@@ -177,21 +177,21 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "a restore takes only one branch",
-    file: "packages/recovery/src/restoring/restore-aside.ts",
+    file: "packages/backup/src/restoring/restore-aside.ts",
     from: "branches.slice(1)",
     to: "branches.slice(1, 1)",
     test: HISTORIES,
   },
   {
     name: "a merge of branches brings forgotten deletions back",
-    file: "packages/store/src/edit-image.ts",
+    file: "packages/database/src/edit-image.ts",
     from: "if (isMissed) removeForgotten(target, source, forgetting);",
     to: "",
     test: HISTORIES,
   },
   {
     name: "a rollback takes tokens back",
-    file: "packages/recovery/src/procedures/opening.ts",
+    file: "packages/restore/src/procedures/opening.ts",
     from: "witnesses.length > 0 || isCopy",
     to: "isCopy",
     test: HISTORIES,

@@ -2,10 +2,10 @@
 export const PLANTED_GUARANTEES = [
   {
     name: "backup: the regular check overlooks the chunks of a base",
-    file: "packages/recovery/src/schedule/upkeep.ts",
+    file: "packages/backup/src/schedule/upkeep.ts",
     from: "return first && ",
     to: 'return first?.object.includes("/img/") !== false ? undefined : ',
-    test: "packages/recovery/src/proof/damaged-objects.test.ts",
+    test: "packages/restore/src/proof/damaged-objects.test.ts",
   },
   {
     name: "traffic: a silent region never counts as lost",

@@ -7,10 +7,10 @@ const RESOLVE = `${ROUTER}/resolve.test.ts`;
 export const PLANTED_ROUTER = [
   {
     name: "the old worker creates a machine again that has moved away",
-    file: "packages/store/src/write/local-writer.ts",
+    file: "packages/database/src/write/local-writer.ts",
     from: "if (isCreated) moves.assertHere(",
     to: "if (isCreated && wanted.length === 0) moves.assertHere(",
-    test: "packages/store/src/tables/moves.test.ts",
+    test: "packages/database/src/tables/moves.test.ts",
   },
   {
     name: "two moves with one number end in two regions",

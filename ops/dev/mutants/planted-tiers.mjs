@@ -1,7 +1,7 @@
 /** Planted bugs between a region's border and a router's answer. Seeds of the simulation of all tiers must catch them. */
 const SUMMARY = "packages/border/src";
 const ROUTER = "packages/placement/src";
-const STORE = "packages/store/src";
+const STORE = "packages/database/src";
 const FLEETS = "ops/sim/src/tiers/run/few-tier-seeds.test.ts";
 const HISTORIES = "ops/sim/src/explore/tiers/histories.test.ts";
 const AUDIT = `${SUMMARY}/border/index-audit.test.ts`;

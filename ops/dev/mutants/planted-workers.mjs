@@ -1,5 +1,5 @@
 /** Planted bugs in removals of workers, and in the names of hosts. */
-const STORE = "packages/store/src";
+const STORE = "packages/database/src";
 const DROPPED = `${STORE}/workers/dropped-rows.ts`;
 const RULES = `${STORE}/workers/dropped-rows.test.ts`;
 const HISTORIES = "ops/sim/src/explore/removals/removals.test.ts";

@@ -1,13 +1,13 @@
 /** Planted bugs for the checks of a year. Each must fail the check that `complaint` names. */
 const YEAR = "ops/scenarios/src/year/year.proof.test.ts";
-const FLEET_APPS = "packages/features/src/page/fleet-apps.ts";
+const FLEET_APPS = "packages/features/src/overview/fleet-apps.ts";
 /** A deploy, also of the large app, while a worker is cut off. */
 const ONE_EPISODE = { PATINA_YEAR_ONLY: "deploy" };
 
 export const PLANTED_YEAR = [
   {
     name: "year: an undo reports the last row of a batch, and does not write it",
-    file: "packages/recovery/src/rewrite/at-agent.ts",
+    file: "packages/backup/src/rewrite/at-agent.ts",
     from: "const writes = batch.rows.map((row): RowWrite => ({",
     to: "const writes = [...batch.rows.slice(0, 1), ...batch.rows.slice(0, -1)].map((row): RowWrite => ({",
     test: YEAR,

@@ -19,7 +19,7 @@ import { PLANTED_VIEW } from "./planted-view.mjs";
 import { PLANTED_WORKERS } from "./planted-workers.mjs";
 import { PLANTED_YEAR } from "./planted-year.mjs";
 
-const STORE = "packages/store/src";
+const STORE = "packages/database/src";
 const FLEET = `${STORE}/proof/fleet.test.ts`;
 const SMALL = `${STORE}/proof/small-scope.test.ts`;
 const OWNERS = `${STORE}/owners/owners.test.ts`;
@@ -110,7 +110,7 @@ export const PLANTED = [
   },
   {
     name: "the clock starts from nothing after a restart",
-    file: `${STORE}/sqlite-store.ts`,
+    file: `${STORE}/replicated-database.ts`,
     from: "new HlcClock(origins.highWater())",
     to: "new HlcClock()",
     test: FLEET,

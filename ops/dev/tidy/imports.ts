@@ -11,14 +11,14 @@ const LAYERS: readonly (readonly string[])[] = [
   ["base", "client", "sqlite"],
   ["system", "endpoints"],
   ["moves", "health"],
-  ["membership", "gossip", "border", "placement", "store", "security", "consul-protocol"],
+  ["membership", "gossip", "border", "placement", "database", "security", "consul-protocol"],
   ["replication", "queries", "view", "contract"],
   ["api", "checkpoint", "telemetry", "data-dir"],
   ["operator", "importer", "view-io"],
-  ["recovery", "registrar"],
+  ["backup", "registrar"],
   ["daemon"],
   ["features"],
-  ["regional", "global"],
+  ["regional", "global", "restore"],
   ["provisioning"],
   ["ops/testkit"],
   ["ops"],
@@ -73,7 +73,7 @@ const PARTS = new Set([
   "@patina/client/transport",
   "@patina/regional/hosts",
   "@patina/security/sealer",
-  "@patina/store/threads",
+  "@patina/database/threads",
 ]);
 
 export const packagesAreImportedByName: Rule = (source) =>
@@ -131,7 +131,7 @@ function layerOf(unit: string): number {
   return LAYERS.findIndex((units) => units.includes(unit) || units.includes(unit.split("/", 1)[0] ?? ""));
 }
 
-const OPENS_STORES = "packages/recovery/src/store/open-store.ts";
+const OPENS_STORES = "packages/backup/src/store/open-store.ts";
 
 /** A second way to a store would go around its guards. */
 export const storesOpenInOneFile: Rule = (source) => {

@@ -7,7 +7,7 @@ import { AppError, asAppError, must, Rng, type Write, type WriteOutcome } from "
 import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";
 import type { Security } from "@patina/security";
-import type { BucketRow, QuarantineCursor, Repaired, SqliteStore } from "@patina/store";
+import type { BucketRow, QuarantineCursor, Repaired, SqliteStore } from "@patina/database";
 import { everySeconds, newSeed, type Stop, systemNow, Slices } from "@patina/system";
 import { type AgentDriverOptions, seedsOf, startMembership } from "./driver-options.js";
 import { diskRefusal } from "./disk/disk-watch.js";

@@ -10,15 +10,15 @@ import {
   type AgentStore,
   aliveIn,
   Checkpoints,
-  eventOfRestore,
   confirmByStore,
+  eventOfRestore,
   type GenerationWatch,
   keepFleetMark,
   type Restored,
   startCheckpoints,
-} from "@patina/recovery";
+} from "@patina/backup";
 import type { Security } from "@patina/security";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { type Closing, newDbId, systemNow } from "@patina/system";
 import { AgentMetrics, createLogger, logEvent, type Logger } from "@patina/telemetry";
 import { Listeners } from "./listeners/listeners.js";

@@ -2,7 +2,7 @@
 import { type AgentConfig, memberOf } from "@patina/replication";
 import type { DataDir } from "@patina/data-dir";
 import type { SealerOptions, Security } from "@patina/security";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { newCounter, newSeed } from "@patina/system";
 import type { BlackBox } from "./membership/black-box.js";
 import { type MembershipListener, MembershipThread } from "./membership/thread.js";

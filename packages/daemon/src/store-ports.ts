@@ -1,6 +1,6 @@
 /** What the HTTP API reads straight from the store. */
 import type { AgentPort, OwnersPort } from "@patina/api";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 
 export function ownersPort(store: SqliteStore): OwnersPort {
   return {

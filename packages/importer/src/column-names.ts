@@ -1,6 +1,6 @@
 /** Matches the names in a file with the columns of a table: `Memory MB`, `memoryMb` and `memory-mb` all mean `memory_mb`. */
 import { AppError, printable } from "@patina/base";
-import { type Column, kindOf, type TableSchema, type TypedColumn } from "@patina/store";
+import { type Column, kindOf, type TableSchema, type TypedColumn } from "@patina/database";
 
 export type ImportColumn = Column & TypedColumn;
 

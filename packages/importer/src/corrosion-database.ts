@@ -2,7 +2,7 @@
 import { type PatinaClient, stringifyExactly } from "@patina/api";
 import { AppError, asAppError, messageOf, type SqlValue, valueToJson } from "@patina/base";
 import { API } from "@patina/contract";
-import { parseSchema, quoteName, type TableSchema } from "@patina/store";
+import { parseSchema, quoteName, type TableSchema } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { gapsIn } from "./corrosion-gaps.js";
 import { assertRealsAreKept } from "./corrosion-reals.js";

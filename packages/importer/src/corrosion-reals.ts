@@ -4,7 +4,7 @@
  */
 import { AppError } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { quoteName, type TableSchema } from "@patina/store";
+import { quoteName, type TableSchema } from "@patina/database";
 
 interface Copied {
   readonly table: TableSchema;

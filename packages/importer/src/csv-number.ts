@@ -1,6 +1,6 @@
 /** Numbers as spreadsheets write them in different countries. One that has two readings is refused until a flag decides. */
 import { AppError, quoted } from "@patina/base";
-import type { TypedColumn } from "@patina/store";
+import type { TypedColumn } from "@patina/database";
 import type { ReadFlags } from "./source.js";
 
 export interface NumberStyle extends Pick<ReadFlags, "decimal"> {

@@ -1,6 +1,6 @@
 /** Converts CSV fields to values of their column, and refuses fields that do not fit. */
 import { must } from "@patina/base";
-import { parseSchema } from "@patina/store";
+import { parseSchema } from "@patina/database";
 import { expect, test } from "vitest";
 import { ColumnNames } from "./column-names.js";
 import { csvValue } from "./csv-value.js";

@@ -7,7 +7,7 @@
  *   without a type    a number if it is printed exactly so, else text
  */
 import { AppError, plainNumber, quoted, valueToJson } from "@patina/base";
-import { columnValue } from "@patina/store";
+import { columnValue } from "@patina/database";
 import type { ImportColumn } from "./column-names.js";
 import { csvNumber, type NumberStyle } from "./csv-number.js";
 import type { CsvField } from "./csv-records.js";

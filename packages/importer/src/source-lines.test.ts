@@ -2,7 +2,7 @@
 import { Readable } from "node:stream";
 import { parseExactly } from "@patina/api";
 import { asAppError, must } from "@patina/base";
-import { parseSchema } from "@patina/store";
+import { parseSchema } from "@patina/database";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { jsonObjects } from "./json-objects.js";

@@ -1,6 +1,6 @@
 /** Reads the rows of a file in any format as JSON lines, no faster than they are consumed. */
 import { AppError } from "@patina/base";
-import type { TableSchema } from "@patina/store";
+import type { TableSchema } from "@patina/database";
 import { openText } from "@patina/system";
 import { ColumnNames } from "./column-names.js";
 import { csvRows } from "./csv-rows.js";

@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 import type { AgentEvent } from "@patina/replication";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Routers } from "../routers/routers.js";

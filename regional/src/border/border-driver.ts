@@ -4,7 +4,7 @@ import { appNameProblem, unreachable } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { defaultEndpointRules } from "@patina/endpoints";
 import { signRequest, SigningClock } from "@patina/security";
-import { SCHEMAS_TABLE_NAME } from "@patina/store";
+import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { Border, type BorderCounts, type BorderEffect, type BorderInput, defaultBorderConfig } from "@patina/border";
 import { systemNow } from "@patina/system";
 import type { Routers } from "../routers/routers.js";

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must, type RowWrite } from "@patina/base";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { Border, type BorderEffect, type BorderInput, defaultBorderConfig, type RegionView } from "@patina/border";
 import { newDbId, newNodeId } from "@patina/system";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";

@@ -1,6 +1,6 @@
 /** One app's rows in memory. They are read within a limit of bytes, and afterwards only changed rows are read again. */
 import { type SqlValue, valueToJson } from "@patina/base";
-import { quoteName, type SqliteStore } from "@patina/store";
+import { quoteName, type SqliteStore } from "@patina/database";
 import { appCondition, bytesOf, type Group, groupsOf, type Instance, isStarted, STATE } from "./instances.js";
 
 /** Of one app. Beyond these, its rows are counted and left out. */

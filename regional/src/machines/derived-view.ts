@@ -1,5 +1,5 @@
 /** The query that stands for the view of a region's apps in a schema that has none. */
-import { quoteName, type SqliteStore } from "@patina/store";
+import { quoteName, type SqliteStore } from "@patina/database";
 
 /** Has the meaning of the default schema's view, over all tables of machines. Undefined if there is no such table. */
 export function derivedView(store: Pick<SqliteStore, "apps" | "columns">): string | undefined {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Detail, type PlacementClass } from "./detail.js";
 

@@ -1,6 +1,6 @@
 /** Reads apps from the region's tables for the border and the API: their classes, machines, and high-water marks. */
 import { AppError, type Hlc, type SqlValue } from "@patina/base";
-import { quoteName, sqlError, type SqliteStore } from "@patina/store";
+import { quoteName, sqlError, type SqliteStore } from "@patina/database";
 import { hasMovedLately } from "../moves/notes.js";
 import { PLACEMENT_VIEW } from "../tier.js";
 import { derivedView } from "./derived-view.js";

@@ -1,6 +1,6 @@
 /** Finds the machines that have a running worker's name, but came from a host of that name which is gone. They wait, and get no traffic. */
 import { areAutoRemoved, areGivenUp, holderAt, previousHolder } from "@patina/endpoints";
-import type { WorkerRow } from "@patina/store";
+import type { WorkerRow } from "@patina/database";
 import type { HostAgent } from "./host-agent.js";
 import type { Workers } from "./workers.js";
 

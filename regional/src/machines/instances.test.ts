@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must, type RowWrite } from "@patina/base";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";

@@ -3,7 +3,7 @@
  * says how many machines it left out.
  */
 import { AppError, sizeOfValue, type SqlValue, valueToJson } from "@patina/base";
-import { decodeKey, encodeKey, quoteName, type SqliteStore } from "@patina/store";
+import { decodeKey, encodeKey, quoteName, type SqliteStore } from "@patina/database";
 
 export type Instance = Readonly<Record<string, unknown>>;
 

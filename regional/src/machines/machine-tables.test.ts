@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { newDbId, newNodeId } from "@patina/system";
 import { expect, onTestFinished, test } from "vitest";
 import { machineCounts } from "../workers/worker-rows.js";

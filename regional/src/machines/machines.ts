@@ -3,7 +3,7 @@
  * to or from another region.
  */
 import { type Moves, WORKER_COLUMN } from "@patina/endpoints";
-import { quoteName, type SqliteStore } from "@patina/store";
+import { quoteName, type SqliteStore } from "@patina/database";
 import { movesOf } from "../moves/notes.js";
 import type { Vouched, Vouching } from "./vouching.js";
 import { type InstancePage, listInstances } from "./instances.js";

@@ -1,7 +1,7 @@
 /** Where the workers themselves are, for Consul's clients: a container's address is not its node's. */
 import type { Daemon } from "@patina/daemon";
 import { type DownWorkers, type MachineRow, parseAddress } from "@patina/endpoints";
-import { WORKERS_TABLE_NAME } from "@patina/store";
+import { WORKERS_TABLE_NAME } from "@patina/database";
 
 export class NodeHosts {
   readonly #daemon: Pick<Daemon, "members" | "onEvent" | "store">;

@@ -2,7 +2,7 @@
 import { appNameProblem, asAppError, type ChangedRow } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { cutMachines, type EndpointRules, type MachineRow } from "@patina/endpoints";
-import { SCHEMAS_TABLE_NAME } from "@patina/store";
+import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { everySeconds, type Stop } from "@patina/system";
 import { type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
 import { AgingNotes, movesOf } from "../moves/notes.js";

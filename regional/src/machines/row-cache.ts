@@ -1,6 +1,6 @@
 /** Keeps the rows of large apps that somebody reads, so that a change costs its own rows. It also shares out the region's room for large rows. */
 import type { ChangedRow } from "@patina/base";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { monotonicMs } from "@patina/system";
 import { AppRows, idOf, type Listed } from "./app-rows.js";
 

@@ -3,7 +3,7 @@
  * a large one. So a column that the view does not use must not count.
  */
 import type { SqlValue } from "@patina/base";
-import { quoteName, type SqliteStore } from "@patina/store";
+import { quoteName, type SqliteStore } from "@patina/database";
 import { PLACEMENT_VIEW } from "../tier.js";
 import { derivedView } from "./derived-view.js";
 

@@ -17,7 +17,7 @@ import {
   type Unconfirmed,
   WHOLE_REGION,
 } from "@patina/endpoints";
-import { ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
+import { ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
 import { FormerHosts } from "./former-hosts.js";
 import type { HostAgent } from "./host-agent.js";
 import type { Workers } from "./workers.js";

@@ -15,7 +15,7 @@ import {
   WorkerHealth,
   type WorkersDown,
 } from "@patina/endpoints";
-import { recordKindOf, MEMBERS_TABLE_NAME, ORDER_RECORDS, ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
+import { recordKindOf, MEMBERS_TABLE_NAME, ORDER_RECORDS, ORDERS, WORKERS_TABLE_NAME } from "@patina/database";
 import type { HostAgent, SilentNodes, Witness } from "./host-agent.js";
 
 type Inputs = Pick<

@@ -18,7 +18,7 @@ import { API, type Body, type GivenAnswer, MOVED_TABLE } from "@patina/contract"
 import type { Daemon } from "@patina/daemon";
 import { type MoveNote, WORKER_COLUMN } from "@patina/endpoints";
 import { isAsRead, isExpired, isUnfinished, type MachineAt } from "@patina/moves";
-import { quoteName, rowsTable } from "@patina/store";
+import { quoteName, rowsTable } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 

@@ -1,7 +1,7 @@
 /** The notes about an app's moves, as readers get them. */
 import type { Moves } from "@patina/endpoints";
 import { isNews, toldNote, toldUntilMs } from "@patina/moves";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { systemNow } from "@patina/system";
 
 type Store = Pick<SqliteStore, "moves">;

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RowWrite } from "@patina/base";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { SCHEMA_FILES, asFirstReleased } from "../tier.js";
 

@@ -1,7 +1,7 @@
 /** Reports a drain with who ordered it, when and why, because a forgotten drain is often somebody else's. */
 import { WHOLE_REGION } from "@patina/endpoints";
 import { shellWord, whoText } from "@patina/health";
-import { EVENTS_MAX, readEvents } from "@patina/store";
+import { EVENTS_MAX, readEvents } from "@patina/database";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { Vouching } from "../machines/vouching.js";
 import type { LifeCycle } from "./life-cycle.js";

@@ -12,7 +12,7 @@ import {
   WHOLE_REGION,
 } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
-import { MEMBERS_TABLE_NAME } from "@patina/store";
+import { MEMBERS_TABLE_NAME } from "@patina/database";
 import type { HostAgent } from "../machines/host-agent.js";
 import { watchDrains } from "./drain-finding.js";
 import type { LifeCycle } from "./life-cycle.js";

@@ -18,7 +18,7 @@ import {
   NO_MACHINES,
 } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
-import { SCHEMAS_TABLE_NAME } from "@patina/store";
+import { SCHEMAS_TABLE_NAME } from "@patina/database";
 import { everySecondsAlone, inSlices, monotonicMs } from "@patina/system";
 import { watchMachines } from "@patina/telemetry";
 import { scanInstances } from "../machines/instances.js";

@@ -1,7 +1,7 @@
 /** Drains, resumes and removes workers. Each order is one replicated write, which any agent of the region can make. */
 import { AppError, asAppError, ERRORS, type RowWrite } from "@patina/base";
 import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
-import { deletionOf, type WorkerRow } from "@patina/store";
+import { deletionOf, type WorkerRow } from "@patina/database";
 import type { HostAgent } from "../machines/host-agent.js";
 import type { Vouching } from "../machines/vouching.js";
 import { withMachines } from "./worker-rows.js";

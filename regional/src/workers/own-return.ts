@@ -2,7 +2,7 @@
 import { asAppError, messageOf } from "@patina/base";
 import { PATINA } from "@patina/daemon";
 import { absenceOf, removedNodes } from "@patina/endpoints";
-import { deletionOf, ORDERS, type Rescue } from "@patina/store";
+import { deletionOf, ORDERS, type Rescue } from "@patina/database";
 import type { HostAgent } from "../machines/host-agent.js";
 import { inTransactions, writeRows } from "./write-rows.js";
 

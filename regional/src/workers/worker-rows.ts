@@ -1,5 +1,5 @@
 /** Counts and lists a worker's machines, in every table of machines that has a column for it. */
-import { quoteName, type SqliteStore } from "@patina/store";
+import { quoteName, type SqliteStore } from "@patina/database";
 import { type Instance, instanceOf, STATE } from "../machines/instances.js";
 import { workerColumn } from "../machines/machines.js";
 

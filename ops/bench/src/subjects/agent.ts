@@ -5,7 +5,7 @@ import { AppError } from "@patina/base";
 import { AgentDriver, Maintenance } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
 import { freePorts } from "@patina/security/testing";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { newDbId, systemNow } from "@patina/system";
 import { CLUSTER } from "./databases.js";
 import { MACHINES_SCHEMA } from "./machines.js";

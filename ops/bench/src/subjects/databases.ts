@@ -7,7 +7,7 @@
 import { AppError, must, type Write, type WriteOutcome } from "@patina/base";
 import { Maintenance, SWEEP_ENTRIES, sweepPauseMs } from "@patina/daemon";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { type Machine, type Machines, MACHINES_SCHEMA, UPSERT } from "./machines.js";
 

@@ -15,9 +15,9 @@ import {
   readChain,
 } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
-import { beginFrom } from "@patina/recovery";
+import { beginFrom } from "@patina/backup";
 import { Database } from "@patina/sqlite";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { newDbId, systemNow } from "@patina/system";
 import { Fleet, type Host, until } from "@patina/testkit";
 import { latenciesWhile } from "../load/steady-writes.js";

@@ -1,7 +1,7 @@
 /** `patina checkpoint adopt`: declares a store to be a fleet's own, when neither an authority nor a member is left to prove it. */
 import { AppError } from "@patina/base";
 import { claimStore } from "@patina/checkpoint";
-import { openStore, PLAINTEXT } from "@patina/recovery";
+import { openStore, PLAINTEXT } from "@patina/backup";
 import { type Command, Option } from "commander";
 import { authoritiesIn } from "../contexts/claimant.js";
 import { note } from "../output.js";

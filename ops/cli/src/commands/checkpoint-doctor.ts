@@ -11,7 +11,7 @@ import {
 import { newDbId, systemNow } from "@patina/system";
 import { AppError, EXIT } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
-import { namedStore } from "@patina/recovery";
+import { namedStore } from "@patina/restore";
 import { pc } from "../colours.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { type ClusterFlags, clustersOf } from "./checkpoint-clusters.js";

@@ -3,7 +3,7 @@ import { listCheckpoints, type Manifest, type Proof, readProofs, verifyCheckpoin
 import { API } from "@patina/contract";
 import { backlogText } from "@patina/health";
 import type { Fleet } from "@patina/operator";
-import { openFleetStore } from "@patina/recovery";
+import { openFleetStore } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";

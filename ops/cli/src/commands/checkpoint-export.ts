@@ -1,5 +1,5 @@
 /** `patina checkpoint export URL FILE`: writes a region's earlier state as a plain SQLite file. It needs only the store. */
-import { exportCheckpoint } from "@patina/recovery";
+import { exportCheckpoint } from "@patina/restore";
 import { type Command, Option } from "commander";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { outputOption } from "./output-option.js";

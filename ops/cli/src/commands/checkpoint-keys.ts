@@ -18,7 +18,7 @@ import {
   withNewKey,
 } from "@patina/checkpoint";
 import { type Fleet, GLOBAL_CLUSTER, useCaller } from "@patina/operator";
-import { type KeyOwner, keyUsers, locateFleetStore, refuseUnusedStore, storesOf, surveyFleet } from "@patina/recovery";
+import { type KeyOwner, keyUsers, locateFleetStore, refuseUnusedStore, storesOf, surveyFleet } from "@patina/restore";
 import { newBytes, writeSecret } from "@patina/system";
 import type { Command } from "commander";
 import { fleetInFiles } from "../contexts/fleet-files.js";

@@ -1,7 +1,7 @@
 /** `patina checkpoint prune`: shows which checkpoints the retention policy deletes, and why. `--yes` deletes them. */
 import { AppError, EXIT } from "@patina/base";
 import { prune, type PruneReport, RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
-import { askAgents, openFleetStore } from "@patina/recovery";
+import { askAgents, openFleetStore } from "@patina/restore";
 import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";

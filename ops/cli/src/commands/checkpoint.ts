@@ -19,7 +19,8 @@ import {
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { entranceOf, entrancesOf, type Fleet, isLocalSocket } from "@patina/operator";
-import { openFleetStore, openStore, restoreAside, testRestorePrefix, verifyByRestore } from "@patina/recovery";
+import { openStore, restoreAside, verifyByRestore } from "@patina/backup";
+import { openFleetStore, testRestorePrefix } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";

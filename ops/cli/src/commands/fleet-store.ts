@@ -3,7 +3,7 @@ import { AppError, EXIT } from "@patina/base";
 import { type Copied, type KeyRing, newKeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER, isSameStore, useCaller } from "@patina/operator";
 import { FleetDir } from "@patina/provisioning";
-import { fillNewStore, switchAgents } from "@patina/recovery";
+import { fillNewStore, switchAgents } from "@patina/restore";
 import { newBytes } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";

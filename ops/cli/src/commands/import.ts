@@ -16,7 +16,7 @@ import {
   sourceLines,
   withFile,
 } from "@patina/importer";
-import { parseSchema, type TableSchema } from "@patina/store";
+import { parseSchema, type TableSchema } from "@patina/database";
 import { systemNow } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { importProgress } from "./import-progress.js";

@@ -52,7 +52,7 @@ async function retire(region: string, flags: CommonOptions & ForgetFlags): Promi
   // A router that was told by hand needs no files.
   if ((await findRouter(fleet).then(async (router) => isTrusted(router, region))) === false)
     return removeApps(fleet, region, flags, false);
-  const isHeard = await (await import("@patina/recovery")).answersRouters(fleet, region);
+  const isHeard = await (await import("@patina/restore")).answersRouters(fleet, region);
   const running = await runningIn(dir, region, fleet);
   if (running.length > 0 || isHeard === true) {
     const who = running.length > 0 ? `${running.join(", ")} run` : "it answers the routers, though not this host";

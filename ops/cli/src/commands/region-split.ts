@@ -8,7 +8,7 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { findRegionAgent, type Fleet, isUnreachable, moveMachines, REGISTERED, waitUntil } from "@patina/operator";
-import { quoteName } from "@patina/store";
+import { quoteName } from "@patina/database";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { directoryOf } from "../contexts/fleet-dir.js";

@@ -1,7 +1,8 @@
 /** `patina region restore|rollback|readmit`: start a new generation of a cluster from a checkpoint, or the global index from the regions. */
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { agentsOf, callerName, GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/operator";
-import { openSource, readmitRegion, type RestoreCluster, restoreCluster, type RestoredCluster } from "@patina/recovery";
+import { openSource } from "@patina/backup";
+import { readmitRegion, type RestoreCluster, restoreCluster, type RestoredCluster } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";

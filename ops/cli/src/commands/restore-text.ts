@@ -1,7 +1,7 @@
 /** The plan and the result of a restore or a rollback, for people. */
 import { clusterFlag } from "@patina/health";
 import { agentsOfCluster, entranceOf, type Fleet } from "@patina/operator";
-import type { RestoredCluster, RestorePlan } from "@patina/recovery";
+import type { RestoredCluster, RestorePlan } from "@patina/restore";
 import { counted, renderTable } from "../output.js";
 
 const NO_ROWS = "none";

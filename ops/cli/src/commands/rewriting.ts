@@ -1,6 +1,6 @@
 /** The options and the output that `patina region undo` and `patina salvage replay` share. */
 import { EXIT } from "@patina/base";
-import { ABSENT_OWNERS, type Difference, type Outcome, type RewriteOptions, type ShownRow } from "@patina/recovery";
+import { ABSENT_OWNERS, type Difference, type Outcome, type RewriteOptions, type ShownRow } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";

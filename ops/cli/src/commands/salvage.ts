@@ -3,6 +3,7 @@ import { statSync } from "node:fs";
 import { AppError, EXIT, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOfCluster, findAgent, type Fleet } from "@patina/operator";
+import { salvageId } from "@patina/backup";
 import {
   countSalvage,
   dismissFile,
@@ -11,9 +12,8 @@ import {
   replaySalvage,
   RowFilter,
   type SalvageFilters,
-  salvageId,
   type Source,
-} from "@patina/recovery";
+} from "@patina/restore";
 import { type Command, InvalidArgumentError } from "commander";
 import { destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { recorded, ReportedEvent } from "../operations/operation.js";

@@ -2,7 +2,7 @@
 import type { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/operator";
-import { type Column, parseSchema } from "@patina/store";
+import { type Column, parseSchema } from "@patina/database";
 import type { Command } from "commander";
 import { printText } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";

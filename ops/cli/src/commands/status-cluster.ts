@@ -89,7 +89,7 @@ interface StoreFacts extends Pick<ClusterFacts, "waiting" | "unstartedRestore" |
 
 /** An agent that waits for a checkpoint that it can restore opens no port, and leaves its reason in the store. */
 async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Promise<StoreFacts> {
-  const { storeStandingOf } = await import("@patina/recovery"); // A healthy fleet's status does not load it.
+  const { storeStandingOf } = await import("@patina/restore"); // A healthy fleet's status does not load it.
   const standing = await storeStandingOf(fleet, cluster, isAllDown).catch(asAppError);
   if (standing === undefined || standing instanceof AppError)
     return isAllDown ? { isUnread: true, storeFailure: standing?.message } : {};

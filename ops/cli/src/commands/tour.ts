@@ -9,7 +9,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { digestsOf, findRegionAgent, findRouter, isEqual, waitUntilConsistent } from "@patina/operator";
-import { restoreCluster } from "@patina/recovery";
+import { restoreCluster } from "@patina/restore";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";

@@ -25,7 +25,7 @@ import {
   lastingOpenMoves,
   type MovesFound,
 } from "@patina/operator";
-import type { ScrubFinding } from "@patina/store";
+import type { ScrubFinding } from "@patina/database";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";

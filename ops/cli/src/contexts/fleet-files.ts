@@ -2,7 +2,7 @@
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { type Fleet, isSameStore, readFleet } from "@patina/operator";
-import type { StoreLocation } from "@patina/recovery";
+import type { StoreLocation } from "@patina/backup";
 import { readJsonFile } from "@patina/system";
 import { directoryOf } from "./fleet-dir.js";
 

@@ -2,7 +2,7 @@
 import { WholeAgent } from "@patina/daemon/testing";
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import { regionalPage } from "@patina/features/page";
+import { regionalOverview } from "@patina/features/overview";
 import {
   type ClusterFacts,
   factsOfFleet,
@@ -21,7 +21,7 @@ const AT_ONCE = 19;
 
 test("the command, the tunnel, the page and the metric agree on each finding's severity", async () => {
   const agent = await WholeAgent.start("CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);", {
-    feature: regionalPage,
+    feature: regionalOverview,
   });
   onTestFinished(async () => agent.stop());
   const client = new PatinaClient(agent.daemon.apiUrl);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { must, Rng } from "@patina/base";
 import { needs } from "@patina/base/testing";
-import type { FleetOverview, RegionOverview, WorkerState } from "@patina/features/page";
+import type { FleetOverview, RegionOverview, WorkerState } from "@patina/features/overview";
 import { KINDS } from "@patina/health";
 import { CHECKOUT, type Fleet, PATINA, startBrowser, startProgram, withoutTls } from "@patina/testkit";
 import axe from "axe-core";

@@ -1,6 +1,6 @@
 /** The command on a host outside the fleet's network, which reaches one agent through a tunnel. */
 import { API } from "@patina/contract";
-import { MEMBERS_TABLE_NAME, rowsTable } from "@patina/store";
+import { MEMBERS_TABLE_NAME, rowsTable } from "@patina/database";
 import { type CommandResult, type Fleet, type Host, outputOf, PATINA, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet, untilConsistent } from "../testing/fleets.js";

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { API } from "@patina/contract";
-import { restoreCluster } from "@patina/recovery";
+import { restoreCluster } from "@patina/restore";
 import { fingerprintsOf } from "@patina/security";
 import { expect, onTestFinished, test } from "vitest";
 import { agentsIn, startQuietFleet } from "../testing/fleets.js";

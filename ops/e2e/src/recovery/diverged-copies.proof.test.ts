@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { must, parseHoldings } from "@patina/base";
 import { type ObjectStore, openCheckpointStore, takeCheckpoint } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
-import { SqliteStore, takeImage } from "@patina/store";
+import { SqliteStore, takeImage } from "@patina/database";
 import { newBytes, newDbId } from "@patina/system";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";

@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { API } from "@patina/contract";
-import { ORDERS } from "@patina/store";
+import { ORDERS } from "@patina/database";
 import { type Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { beforeAll, expect, test, vi } from "vitest";
 import { eventsOf } from "../testing/events.js";

@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { openObjectStore, readLostWrites } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
-import { readOutages, SqliteStore } from "@patina/store";
+import { readOutages, SqliteStore } from "@patina/database";
 import { newDbId } from "@patina/system";
 import { outputOf } from "@patina/testkit";
 import { afterAll, expect, onTestFinished, test } from "vitest";

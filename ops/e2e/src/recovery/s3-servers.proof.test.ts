@@ -15,7 +15,7 @@ import {
   startMinioServer,
   startSeaweedServer,
 } from "@patina/checkpoint/testing";
-import { CREATE_ONLY_TEST_EVERY_MS } from "@patina/recovery";
+import { CREATE_ONLY_TEST_EVERY_MS } from "@patina/backup";
 import { type Fleet, outputOf, runPatina, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";

@@ -2,7 +2,7 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Database } from "@patina/sqlite";
-import { encodeKey } from "@patina/store";
+import { encodeKey } from "@patina/database";
 import { type Fleet, outputOf, runPatina } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";

@@ -3,7 +3,7 @@
  * match the recorded history.
  */
 import { type Holdings, holdingsHash, holdsUpTo, must, NO_HOLDING, originNode, type SqlValue } from "@patina/base";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import type { Machine } from "../machine/machine.js";
 import { TABLE_COLUMNS } from "../machine/schema.js";
 import type { World } from "../world/world.js";

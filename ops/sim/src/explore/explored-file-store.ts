@@ -3,7 +3,7 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, rmSync, statSync, tru
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Hlc, OriginId, Write, WriteOutcome } from "@patina/base";
-import { adoptImage, becomeImage, SqliteStore } from "@patina/store";
+import { adoptImage, becomeImage, SqliteStore } from "@patina/database";
 import { databaseId, type OpenOptions, type Saved, type SeenRow, type ExploredStore } from "./explored-store.js";
 
 const SCHEMA = `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, value TEXT NOT NULL DEFAULT '');

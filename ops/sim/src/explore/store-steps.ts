@@ -4,7 +4,7 @@
  */
 import type { StorePort } from "@patina/replication";
 import { must, type RowWrite, type SqlValue, type Write } from "@patina/base";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { acknowledge } from "./acknowledged.js";
 import type { World } from "./world.js";
 

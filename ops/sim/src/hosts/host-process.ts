@@ -6,7 +6,7 @@ import { type FindingName, severityOf } from "@patina/health";
 import type { Member } from "@patina/membership";
 import { type HostAgent, SCHEMA_FILES, type Witness, WorkerParts } from "@patina/regional/hosts";
 import { type AgentEvent, defaultAgentConfig, type NodeInput, SingleThread } from "@patina/replication";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { SIM_CLUSTER } from "../cluster.js";
 import { hexDigits } from "../machine/machine.js";
 

@@ -4,7 +4,7 @@
  */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { SIM_CLUSTER } from "../cluster.js";
 import { SIM_SCHEMA } from "./schema.js";
 import { SCRATCH_DIR } from "./scratch.js";

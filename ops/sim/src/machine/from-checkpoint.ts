@@ -1,5 +1,5 @@
 /** Lets a node that lost its disk start from a checkpoint, with the production code for it. */
-import { adoptImage, becomeImage } from "@patina/store";
+import { adoptImage, becomeImage } from "@patina/database";
 import { SIM_CLUSTER } from "../cluster.js";
 
 /** Turns a copy of another node's database into one that any node may start with. False if it is not fit for a checkpoint. */

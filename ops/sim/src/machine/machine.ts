@@ -5,7 +5,7 @@
 import type { ClusterId, NodeId, Now, Rng } from "@patina/base";
 import type { NodeEffect, NodeInput, SingleThread } from "@patina/replication";
 import type { Member } from "@patina/membership";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import type { StallScope } from "../plan/fault.js";
 import { emptyDatabase } from "./empty-database.js";
 import { Disk } from "./disk.js";

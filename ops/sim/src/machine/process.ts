@@ -9,7 +9,7 @@ import {
   testAgentConfig,
 } from "@patina/replication";
 import type { Member } from "@patina/membership";
-import { defaultStoreLimits, SqliteStore } from "@patina/store";
+import { defaultStoreLimits, SqliteStore } from "@patina/database";
 import { SIM_SCHEMA } from "./schema.js";
 import { Witness, type WitnessReport } from "./witness.js";
 

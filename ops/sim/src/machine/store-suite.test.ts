@@ -14,7 +14,7 @@ import {
   Rng,
   type Write,
 } from "@patina/base";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { afterEach, describe, test } from "vitest";
 import { Disk } from "./disk.js";
 

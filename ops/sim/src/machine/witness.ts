@@ -22,7 +22,7 @@ import {
   type WriteOutcome,
 } from "@patina/base";
 import type { GossipConfig } from "@patina/gossip";
-import { encodeKey, type SqliteStore } from "@patina/store";
+import { encodeKey, type SqliteStore } from "@patina/database";
 import type { PathName } from "../coverage/paths.js";
 import { TABLE_COLUMNS } from "./schema.js";
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { defaultAgentConfig } from "@patina/replication";
 import { type Net, WALL_MS } from "@patina/replication/testing";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { bytesIn, netOf, openAmong, SIZES } from "./many-origins.js";
 

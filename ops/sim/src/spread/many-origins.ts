@@ -3,7 +3,7 @@ import { type AgentConfig, defaultAgentConfig } from "@patina/replication";
 import { cluster, idOf, type ModelStore, Net, originOf } from "@patina/replication/testing";
 import { Ranges } from "@patina/base";
 import { encodeFrame } from "@patina/gossip";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 
 export const SIZES = [100, 20_000] as const;
 

@@ -3,7 +3,7 @@
  * is skipped.
  */
 import { AppError, type RowWrite, unreachable } from "@patina/base";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { becomeCheckpoint } from "../machine/from-checkpoint.js";
 import type { Machine } from "../machine/machine.js";
 import { nextSchema } from "../machine/schema.js";

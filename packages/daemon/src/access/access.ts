@@ -13,7 +13,7 @@ import {
 import { AppError, messageOf, type NodeId, type RowWrite } from "@patina/base";
 import { clusterFlag } from "@patina/health";
 import { type Addressee, authoritiesIn, type Credentials, hostId, portOfUrl, sharedNameOf } from "@patina/security";
-import { TOKENS } from "@patina/store";
+import { TOKENS } from "@patina/database";
 import { everySeconds, everySecondsAlone, isLoopback, parseAddress, type Stop, systemNow } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";

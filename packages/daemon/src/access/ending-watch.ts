@@ -21,7 +21,7 @@ import {
   recordRow,
   recordsById,
   type SqliteStore,
-} from "@patina/store";
+} from "@patina/database";
 import { newSeed, systemNow } from "@patina/system";
 import type { JoinTokens } from "./join-tokens.js";
 import type { Tokens } from "./tokens.js";

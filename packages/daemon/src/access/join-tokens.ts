@@ -12,7 +12,7 @@ import {
   recordRow,
   recordsById,
   type SqliteStore,
-} from "@patina/store";
+} from "@patina/database";
 import { extensionFor, type WantedExtension } from "./extending.js";
 import { extensionDeletions, extensionRows, readExtension } from "./token-rows.js";
 

@@ -2,7 +2,7 @@
 import type { Revocation } from "@patina/api";
 import { AppError, type RowWrite } from "@patina/base";
 import { hostOf } from "@patina/security";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { systemNow } from "@patina/system";
 import { countRevocations, readRevocations, revocationRow } from "./token-rows.js";
 

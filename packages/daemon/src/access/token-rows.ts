@@ -10,7 +10,7 @@ import {
   type SqliteStore,
   TIME_MS_MAX,
   TOKENS,
-} from "@patina/store";
+} from "@patina/database";
 
 type Store = Pick<SqliteStore, "read">;
 

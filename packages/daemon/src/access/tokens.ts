@@ -14,7 +14,7 @@ import {
 import { AppError, type RowWrite } from "@patina/base";
 import { clusterFlag } from "@patina/health";
 import { grantedBy, tokenId } from "@patina/security";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { monotonicMs, newBytes } from "@patina/system";
 import type { Revocations } from "./revocations.js";
 import { extensionFor, SIGNING_HINT, type WantedExtension } from "./extending.js";

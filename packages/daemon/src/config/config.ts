@@ -2,7 +2,7 @@
 import { ACCESS_MODES, LEVELS } from "@patina/api";
 import { defaultEndpointRules } from "@patina/endpoints";
 import { isAddress } from "@patina/membership";
-import { checkpointConfigSchema } from "@patina/recovery";
+import { checkpointConfigSchema } from "@patina/backup";
 import { z } from "zod";
 
 export const addressSchema = z.string().regex(/^(\[[^\]]+\]|[^:]+):\d{1,5}$/, "must be host:port");

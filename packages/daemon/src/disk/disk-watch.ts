@@ -6,7 +6,7 @@
  */
 import { AppError } from "@patina/base";
 import { type DataDir, looksWritable, whyUnwritable } from "@patina/data-dir";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { everySecondsAlone, type Stop } from "@patina/system";
 
 export interface DiskWatchOptions {

@@ -1,15 +1,9 @@
 /** Opens the data directory of a starting agent: restores it if necessary, locks it, and copes with a disk that takes no writes. */
 import { AppError } from "@patina/base";
 import { DataDir, StandIn } from "@patina/data-dir";
-import {
-  AgentStore,
-  refuseForeignDatabase,
-  removeLeftovers,
-  removeUntaken,
-  restoreIfNecessary,
-} from "@patina/recovery";
+import { AgentStore, refuseForeignDatabase, removeLeftovers, removeUntaken, restoreIfNecessary } from "@patina/backup";
 import type { Security } from "@patina/security";
-import { generationIn, type SqliteStore } from "@patina/store";
+import { generationIn, type SqliteStore } from "@patina/database";
 import { type Closing, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { DaemonConfig } from "../config/config.js";

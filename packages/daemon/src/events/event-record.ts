@@ -11,7 +11,7 @@ import {
   readEvents,
   type StoredEvent,
   surplusEvents,
-} from "@patina/store";
+} from "@patina/database";
 import { newDbId, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";

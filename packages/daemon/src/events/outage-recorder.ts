@@ -1,7 +1,7 @@
 /** Records which workers or regions go down and return. One agent of a cluster does that, and a failed write is made up for by a later one. */
 import { messageOf } from "@patina/base";
 import { type Outage, OutagePace, outageWrites, type Sight } from "@patina/endpoints";
-import { MEMBERS_TABLE_NAME, outageDeletion, type OutageKind, outageRow, readOutages } from "@patina/store";
+import { MEMBERS_TABLE_NAME, outageDeletion, type OutageKind, outageRow, readOutages } from "@patina/database";
 import { everySecondsAlone, newDbId } from "@patina/system";
 import type { Daemon } from "../daemon.js";
 

@@ -5,7 +5,7 @@
 import { originNode, usableApi } from "@patina/base";
 import type { FindingName } from "@patina/health";
 import type { Member } from "@patina/membership";
-import { type AgentStore, type CheckpointService, futureStampsFault } from "@patina/recovery";
+import { type AgentStore, type CheckpointService, futureStampsFault } from "@patina/backup";
 import { everySeconds, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";

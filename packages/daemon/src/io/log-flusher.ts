@@ -3,7 +3,7 @@
  * Whenever that fails, the store syncs the log itself, and so finds and reports the fault.
  */
 import { type FileHandle, open } from "node:fs/promises";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { type Inlet, untilFull } from "./inlet.js";
 
 type Flushed = Pick<SqliteStore, "writeMark" | "noteFlushed">;

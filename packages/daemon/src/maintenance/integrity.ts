@@ -2,7 +2,7 @@
 import { type BucketDocument, type IntegrityPort, PatinaClient, type RepairReport } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import type { Bucket, BucketRow } from "@patina/store";
+import type { Bucket, BucketRow } from "@patina/database";
 import type { AgentDriver } from "../agent-driver.js";
 import type { Maintenance } from "./maintenance.js";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { AppError, type SqlValue } from "@patina/base";
-import { defaultStoreLimits, SqliteStore } from "@patina/store";
+import { defaultStoreLimits, SqliteStore } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { afterAll, expect, test, vi } from "vitest";
 import type { Maintenance } from "./maintenance.js";

@@ -1,7 +1,7 @@
 /** The maintenance thread: keeps the write-ahead log short without blocking writers, and checks the stored data. */
 import { statSync } from "node:fs";
 import { Database } from "@patina/sqlite";
-import type { Bucket, ScrubFinding } from "@patina/store";
+import type { Bucket, ScrubFinding } from "@patina/database";
 import { type everySeconds, everySecondsAlone, RpcWorker, type Stop } from "@patina/system";
 import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
 

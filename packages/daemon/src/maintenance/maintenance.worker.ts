@@ -109,11 +109,11 @@ async function perform(request: MaintenanceRequest): Promise<unknown> {
     case "start-over-other":
       return startOverOther(request.path);
     case "scrub": {
-      const { scrub } = await import("@patina/store"); // Loaded on demand, since most agents only write the log back.
+      const { scrub } = await import("@patina/database"); // Loaded on demand, since most agents only write the log back.
       return { findings: scrub(db) };
     }
     case "read-bucket": {
-      const { readBucket } = await import("@patina/store");
+      const { readBucket } = await import("@patina/database");
       return readBucket(db, request.table, request.bucket);
     }
   }

@@ -7,7 +7,7 @@ import { Session } from "node:inspector";
 import { join } from "node:path";
 import { decodeFrame, defaultGossipConfig } from "@patina/gossip";
 import { messageOf } from "@patina/base";
-import { decodeKey } from "@patina/store/threads";
+import { decodeKey } from "@patina/database/threads";
 import { systemNow } from "@patina/system";
 import type { LastAct } from "./black-box.js";
 

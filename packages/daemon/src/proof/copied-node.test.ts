@@ -8,7 +8,7 @@ import { must } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { newKeyring } from "@patina/security";
 import { freePorts, HOUR_MS, Issuer } from "@patina/security/testing";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type * as Built from "../agent-driver.js";

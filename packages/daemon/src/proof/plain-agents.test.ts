@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { defaultAgentConfig, type RefusedInput } from "@patina/replication";
 import { DataDir } from "@patina/data-dir";
 import { freePorts } from "@patina/security/testing";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { expect, test, vi } from "vitest";
 import type * as Built from "../agent-driver.js";

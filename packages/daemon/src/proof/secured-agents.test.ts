@@ -21,7 +21,7 @@ import {
   useNewestKey,
 } from "@patina/security";
 import { freePorts, HOUR_MS, Issuer } from "@patina/security/testing";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type * as Built from "../agent-driver.js";

@@ -2,7 +2,7 @@
 import type { Readiness } from "@patina/api";
 import type { AppError } from "@patina/base";
 import { adviceOf, runbookIn, severityOf } from "@patina/health";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import type { AgentDriver } from "../agent-driver.js";
 import type { ReportedFindings } from "../findings/reported-findings.js";
 

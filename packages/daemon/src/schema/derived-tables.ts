@@ -1,6 +1,6 @@
 /** Refuses client writes to computed tables, since the next computation would contradict them. */
 import { AppError, type Statement, type Write } from "@patina/base";
-import { assertShortSql, eachToken, nameOf } from "@patina/store/threads";
+import { assertShortSql, eachToken, nameOf } from "@patina/database/threads";
 
 /** Throws `sql-not-allowed`. Any SQL that names such a table is refused, because it could also write to it. */
 export function refuseDerived(write: Write, derivedTables: readonly string[]): void {

@@ -1,5 +1,5 @@
 /** Which DROP INDEX a schema may have. */
-import { parseSchema } from "@patina/store";
+import { parseSchema } from "@patina/database";
 import { expect, test } from "vitest";
 import { withoutDroppedIndexes } from "./dropped-indexes.js";
 

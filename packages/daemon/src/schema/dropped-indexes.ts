@@ -3,7 +3,7 @@
  * statement is taken out before the schema is stored: agents of the first release could not read it.
  */
 import { AppError } from "@patina/base";
-import { isWord, nameOf, tokenize } from "@patina/store";
+import { isWord, nameOf, tokenize } from "@patina/database";
 
 /** Keeps the numbers of all lines. Throws `schema-invalid` if the schema also creates such an index. */
 export function withoutDroppedIndexes(sql: string): string {

@@ -1,6 +1,6 @@
 /** Decides what an agent reports when its schema files differ from the schema in use, and words the remedy. */
 import { remedyIn, shellWord, someOf } from "@patina/health";
-import { compareFiles, differenceText, parseSchema, tokenize } from "@patina/store";
+import { compareFiles, differenceText, parseSchema, tokenize } from "@patina/database";
 import type { FilesNow } from "./schema-files.js";
 
 const TABLES_NAMED_MAX = 8;

@@ -1,6 +1,6 @@
 /** The schema that an agent brings along: the files in `schema.paths`, or else its tier's built-in schema. */
 import { asAppError } from "@patina/base";
-import { parseSchema } from "@patina/store";
+import { parseSchema } from "@patina/database";
 import { readSchema } from "../program.js";
 import { withoutDroppedIndexes } from "./dropped-indexes.js";
 

@@ -3,7 +3,7 @@
  * files say something else than the schema in use.
  */
 import { type ChangedRow, originNode } from "@patina/base";
-import { type SchemaVersion, SCHEMAS_TABLE_NAME, type SqliteStore } from "@patina/store";
+import { type SchemaVersion, SCHEMAS_TABLE_NAME, type SqliteStore } from "@patina/database";
 import { systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import { type FileFaults, fileFaults } from "./file-faults.js";

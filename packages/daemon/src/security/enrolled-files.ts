@@ -9,7 +9,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Api, GivenAnswer } from "@patina/contract";
-import { keyFileNameIn } from "@patina/recovery";
+import { keyFileNameIn } from "@patina/backup";
 import { authoritiesIn, parseCredentials, parseKeyring, type SecurityPaths } from "@patina/security";
 import { readJsonFile, writePublic, writeSecret } from "@patina/system";
 import { z } from "zod";

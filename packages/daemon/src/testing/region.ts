@@ -6,7 +6,7 @@ import { type AgentConfig, type AgentEvent, defaultAgentConfig } from "@patina/r
 import { must, type RowWrite } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { freePorts } from "@patina/security/testing";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { systemNow, newDbId } from "@patina/system";
 import { expect, vi } from "vitest";
 import type * as Built from "../agent-driver.js";

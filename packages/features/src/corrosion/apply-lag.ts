@@ -1,6 +1,6 @@
 /** Samples how old the newest change of other agents is when changes are applied here. The clocks' difference is part of it. */
 import { hlcToMs } from "@patina/base";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { systemNow } from "@patina/system";
 
 const SAMPLE_EVERY_MS = 200;

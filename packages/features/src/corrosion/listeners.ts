@@ -3,7 +3,7 @@ import { changesIn, type Protocol } from "@patina/api";
 import { AppError } from "@patina/base";
 import { type Daemon, type ListenerAuth, readSchema } from "@patina/daemon";
 import type { ReaderPool } from "@patina/queries";
-import { parseSchema, SCHEMAS_TABLE_NAME } from "@patina/store";
+import { parseSchema, SCHEMAS_TABLE_NAME } from "@patina/database";
 import { systemNow } from "@patina/system";
 import { adminConnections } from "./admin/admin-socket.js";
 import { type CorrosionAgent, defaultCorrosionLimits as limits } from "./ports.js";

@@ -5,7 +5,7 @@
 import type { RowWrite } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { hostId } from "@patina/security";
-import { ACCESS_RECORDS, recordDeletion, recordRow, recordsById } from "@patina/store";
+import { ACCESS_RECORDS, recordDeletion, recordRow, recordsById } from "@patina/database";
 import { everySecondsAlone } from "@patina/system";
 
 const SIGNER = ACCESS_RECORDS.signer;

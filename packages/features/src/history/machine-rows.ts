@@ -1,7 +1,7 @@
 /** Reads from the store what the journal keeps of machines, and nothing else of their rows. */
 import { hlcToMs, type SqlValue, valueToJson } from "@patina/base";
 import { WORKER_COLUMN } from "@patina/endpoints";
-import { encodeKey, quoteName, rowsTable, type SqliteStore } from "@patina/store";
+import { encodeKey, quoteName, rowsTable, type SqliteStore } from "@patina/database";
 import type { Sighting } from "./journal.js";
 
 interface Queries {

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, type ChangedRow, messageOf, type SqlValue, witnessedMsOf } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { decodeKey, SCHEMAS_TABLE_NAME } from "@patina/store";
+import { decodeKey, SCHEMAS_TABLE_NAME } from "@patina/database";
 import { giveWay, monotonicMs, systemNow } from "@patina/system";
 import { HistoryJournal, isDamage, type RowName } from "./journal.js";
 import { MachineRows } from "./machine-rows.js";

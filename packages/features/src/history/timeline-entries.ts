@@ -1,7 +1,7 @@
 /** Words the entries of the timeline. Details have durations and no times, since each reader has a time zone of its own. */
 import { changeText, DEPLOY_PAUSE_MS, type Outage, type TimelineEntry } from "@patina/endpoints";
 import { duration } from "@patina/health";
-import type { OutageKind } from "@patina/store";
+import type { OutageKind } from "@patina/database";
 import type { AppChange } from "./journal.js";
 
 const NAMED_MAX = 3;

@@ -5,7 +5,7 @@ import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { mergeTimelines, type Timeline, type TimelineEntry } from "@patina/endpoints";
 import { duration } from "@patina/health";
-import { type OutageKind, readOutages } from "@patina/store";
+import { type OutageKind, readOutages } from "@patina/database";
 import { Slices } from "@patina/system";
 import type { GlobalContext } from "../context.js";
 import type { HistoryJournal } from "./journal.js";

@@ -1,94 +1,38 @@
-/** The web page: routers serve it, or the workers of a standalone fleet. Manual: ops/guide/operate/monitoring.md#the-web-page. */
+/**
+ * Serves the files of the dashboard at routers, and at the workers of a standalone fleet. The feature `overview` serves its data.
+ * Manual: ops/guide/operate/monitoring.md#the-web-page.
+ */
 import { serve } from "@patina/api";
-import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
-import { factsOfRegion } from "@patina/health";
-import { z } from "zod";
+import type { Hono } from "hono";
 import type { GlobalContext, RegionalContext } from "../context.js";
+import { assertDashboardEnabled, assertStandalone, uiSections } from "../dashboard-access.js";
 import { lazy } from "../on-demand.js";
-import { watchConditions } from "./conditions-metrics.js";
-import { countAfterScrapes, watchDownApps } from "./down-apps-metrics.js";
-import { addFleetRoutes } from "./fleet-routes.js";
-import { overviewOf } from "./overview.js";
-import { routerSource } from "./router-source.js";
 
-export type { FleetOverview, RegionOverview, WorkerState } from "./documents.js";
-
-const sections = {
-  ui: z
-    .strictObject({
-      enabled: z
-        .boolean()
-        .default(false)
-        .describe("Serves the page at `/ui/`. A worker does so only in a standalone fleet."),
-    })
-    .prefault({})
-    .describe("The web page."),
-};
-
-export const globalPage: Feature<GlobalContext, typeof sections> = {
-  sections,
-  start(context, config) {
-    const { daemon, routes, regions, agents, view } = context;
-    const own = overviewOf(daemon);
-    const source = routerSource(context, own);
-    const data = lazy(async () => new (await import("./page-data.js")).PageData({ ...source, own, view }));
-    const factsOf = (region: string) => {
-      const failure = agents.isLost(region) ? "this router counts it as lost" : null;
-      return factsOfRegion({ region, ...source.standingOf(region), failure, report: null });
-    };
-    watchConditions(daemon, "global", () => ({ regions: regions().map(factsOf) }));
-    watchDownApps(daemon, countAfterScrapes(source));
-    addFleetRoutes(routes, { data, isPageOn: config.ui.enabled });
-    serve(routes, API.getFleetOverview, async () => await (await data()).fleet());
+export const globalPage: Feature<GlobalContext, typeof uiSections> = {
+  sections: uiSections,
+  start({ routes }, { ui }) {
+    addPageRoutes(routes, () => assertDashboardEnabled(ui.enabled));
   },
 };
 
-export const regionalPage: Feature<RegionalContext, typeof sections> = {
-  sections,
-  start({ daemon, routes, view, knownHurt, standalone, routers = () => [] }, config) {
-    const { name: region } = daemon.store.cluster;
-    const own = overviewOf(daemon, routers);
-    const { reporter, restorePoints } = own;
-    watchConditions(daemon, region, () => ({ hurt: knownHurt?.() }));
-    serve(routes, API.getClusterReport, async (c) =>
-      (await reporter()).report(c.req.query("workers") === "true", c.req.query("named")),
-    );
-    serve(routes, API.listRestorePoints, async () => await (await restorePoints()).list(region));
-    serve(routes, API.previewRestore, async (c) => await (await restorePoints()).preview(region, c.req.param("id")));
-    if (standalone === undefined) return;
-    watchDownApps(daemon, () => {
-      const unhealthy = standalone.isStandalone() ? knownHurt?.() : undefined;
-      return unhealthy && Object.values(unhealthy.byCause).flat().length;
-    });
-    const loaded = lazy(async () => {
-      const source = (await import("./standalone-source.js")).standaloneSource(daemon, standalone);
-      return { map: source.map, data: new (await import("./page-data.js")).PageData({ ...source, own, view }) };
-    });
-    addFleetRoutes(routes, {
-      isPageOn: config.ui.enabled,
-      assertAnswers() {
-        if (!standalone.isStandalone()) throw notStandalone(region, routers());
-      },
-      async data() {
-        const { map, data } = await loaded();
-        await map.refresh();
-        return data;
-      },
+export const regionalPage: Feature<RegionalContext, typeof uiSections> = {
+  sections: uiSections,
+  start(context, { ui }) {
+    if (context.standalone === undefined) return;
+    addPageRoutes(context.routes, () => {
+      assertStandalone(context);
+      assertDashboardEnabled(ui.enabled);
     });
   },
 };
 
-function notStandalone(region: string, [router]: readonly string[]): AppError {
-  return new AppError(
-    "switched-off",
-    `this worker cannot answer for the whole fleet, because ${region} is not standalone`,
-    {
-      hint:
-        router === undefined
-          ? `Ask a router. If ${region} is your only region, set global.standalone = true on all of its workers.`
-          : `Ask a router, such as ${router}.`,
-    },
-  );
+function addPageRoutes(routes: Hono, assertServed: () => void): void {
+  const files = lazy(async () => (await import("./page-files.js")).pageFiles());
+  serve(routes, API.getRoot, (c) => c.redirect("/ui/"));
+  serve(routes, API.getPageFile, async (c) => {
+    assertServed();
+    return (await files())(c);
+  });
 }

@@ -10,7 +10,7 @@ import { DATABASE_FILE, isOutage } from "@patina/checkpoint";
 import { agentConfigSchema, loadConfig } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { globalConfigSchema } from "@patina/global";
-import { claimantOf, isAnyRunning } from "@patina/recovery";
+import { claimantOf, isAnyRunning } from "@patina/backup";
 import { regionalConfigSchema } from "@patina/regional";
 import { type Credentials, signIdentity } from "@patina/security";
 import { systemNow } from "@patina/system";

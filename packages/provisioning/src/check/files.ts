@@ -15,7 +15,7 @@ import {
   type Role,
   validityProblem,
 } from "@patina/security";
-import { parseSchema } from "@patina/store";
+import { parseSchema } from "@patina/database";
 import { readSqlFiles, systemNow } from "@patina/system";
 import { type Finding, note, problem } from "../finding.js";
 

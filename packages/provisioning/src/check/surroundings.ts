@@ -14,7 +14,7 @@ import {
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
-import { openStore, type Patience, storeLocationOf } from "@patina/recovery";
+import { openStore, type Patience, storeLocationOf } from "@patina/backup";
 import { addressesOfName, isLoopback, listenError, parseAddress, whyUnreachable } from "@patina/system";
 import { checkDirectoryStore, type Trial } from "./directory-store.js";
 import { type Finding, note, problem } from "../finding.js";

@@ -9,7 +9,7 @@ import { AppError, asAppError, type ErrorCode, messageOf, type NodeId, Rng } fro
 import { API } from "@patina/contract";
 import { callSigner, enrolledPaths, loadConfig } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
-import { keyFileNameIn } from "@patina/recovery";
+import { keyFileNameIn } from "@patina/backup";
 import {
   canonicalHost,
   createMemberKey,

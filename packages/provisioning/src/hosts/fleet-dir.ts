@@ -14,7 +14,7 @@ import { AppError, messageOf } from "@patina/base";
 import { type KeyRing, openObjectStore } from "@patina/checkpoint";
 import { formatAddress } from "@patina/endpoints";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isSameStore } from "@patina/operator";
-import { checkpointConfigSchema } from "@patina/recovery";
+import { checkpointConfigSchema } from "@patina/backup";
 import { memberNameOf } from "@patina/security";
 import { readJsonFile, removeDurably, writePublic, writeSecret } from "@patina/system";
 import { z } from "zod";

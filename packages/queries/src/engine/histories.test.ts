@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Change, type ChangedRow, Rng } from "@patina/base";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { expect, test } from "vitest";
 import { resultOf } from "../testing/follower.js";
 import { commit, type Following, LocalQueries, openStore } from "../testing/local-queries.js";

@@ -3,7 +3,7 @@
  * `:name` alike, and users' parameters cannot collide with those for the key (`@k0`, …).
  */
 import { AppError, type SqlValue } from "@patina/base";
-import type { Parameters, Token } from "@patina/store/threads";
+import type { Parameters, Token } from "@patina/database/threads";
 
 /** By position, or by name without the prefix. */
 export type LiveParams = readonly SqlValue[] | Readonly<Record<string, SqlValue>>;

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ChangedRow, must, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { bindable } from "@patina/store/threads";
+import { bindable } from "@patina/database/threads";
 import { afterAll, afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { LiveQueriesLimits } from "./limits.js";
 import type { LiveParams } from "./live-parameters.js";

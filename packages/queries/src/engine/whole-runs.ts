@@ -1,6 +1,6 @@
 /** Plans a query and runs all of it, in one snapshot. This can take any time, so it belongs in a process that can be killed. */
 import { AppError, type SqlValue } from "@patina/base";
-import { sqlError } from "@patina/store/threads";
+import { sqlError } from "@patina/database/threads";
 import type { Database } from "@patina/sqlite";
 import { tooLarge } from "./limits.js";
 import type { KeyedPlan } from "./plan/keyed-plan.js";

@@ -3,7 +3,7 @@
  * that a slow client delays no other.
  */
 import { asAppError, messageOf, must } from "@patina/base";
-import { refuseSecrets } from "@patina/store/threads";
+import { refuseSecrets } from "@patina/database/threads";
 import { systemNow } from "@patina/system";
 import { type LiveQueries, type LiveView, unknownQuery } from "../engine/live-queries.js";
 import { type LiveRow, liveRowLine } from "../engine/live-rows.js";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { AppError, assert, type ChangedRow, type SqlValue } from "@patina/base";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
 import type { LiveQueriesHost, LiveStream } from "./host.js";

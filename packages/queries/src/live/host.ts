@@ -6,8 +6,8 @@
  *                                    └─► processes, for runs of whole queries
  */
 import { AppError, type ChangedRow, Shares } from "@patina/base";
-import { SCHEMAS_TABLE_NAME } from "@patina/store";
-import { assertShortSql } from "@patina/store/threads";
+import { SCHEMAS_TABLE_NAME } from "@patina/database";
+import { assertShortSql } from "@patina/database/threads";
 import { monotonicMs } from "@patina/system";
 import { ChangedKeys } from "../engine/changed-keys.js";
 import { displaced } from "../engine/limits.js";

@@ -6,7 +6,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { must, Rng } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
 import type { LiveQueriesHost, LiveStream } from "./host.js";

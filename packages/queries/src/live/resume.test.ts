@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { needsLinux } from "@patina/base/testing";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { defaultLiveQueriesConfig } from "./config.js";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { must, type RowWrite, type Write } from "@patina/base";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { LiveQueriesHost } from "./host.js";
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { expect, onTestFinished, test } from "vitest";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
 import type { LiveQueriesHost, LiveStream } from "./host.js";

@@ -4,7 +4,7 @@
  * been given any work, so it stays for the next caller. Otherwise a caller with a short timeout would never get an answer.
  */
 import { AppError, asAppError, assert, type SqlValue, type Statement } from "@patina/base";
-import type { PlannedSchema, Rehearsed, SchemaChange } from "@patina/store";
+import type { PlannedSchema, Rehearsed, SchemaChange } from "@patina/database";
 import { monotonicMs } from "@patina/system";
 import { memoryBytes, watchMemory } from "./memory.js";
 import { Reader } from "./reader.js";

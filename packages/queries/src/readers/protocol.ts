@@ -1,6 +1,6 @@
 /** Messages between the reader pool and its processes. */
 import type { AppError, ErrorCode, SqlValue, Statement } from "@patina/base";
-import type { PlannedSchema, Rehearsed, SchemaChange } from "@patina/store";
+import type { PlannedSchema, Rehearsed, SchemaChange } from "@patina/database";
 
 export interface ReaderSettings {
   readonly path: string;

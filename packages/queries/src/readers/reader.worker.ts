@@ -1,6 +1,6 @@
 /** The reader process of Patina's own API. It is a process, because nothing can interrupt SQLite in a thread. */
 import { AppError, valueToJson } from "@patina/base";
-import { assertReadStatement, bindable } from "@patina/store/threads";
+import { assertReadStatement, bindable } from "@patina/database/threads";
 import { serveQueries } from "./serve-queries.js";
 
 serveQueries({

@@ -3,8 +3,8 @@
  * and only on request, so that a slow client uses no memory.
  */
 import { AppError, must, type SqlValue, type Statement } from "@patina/base";
-import type { Rehearsals } from "@patina/store";
-import { refuseSecrets, sqlError } from "@patina/store/threads";
+import type { Rehearsals } from "@patina/database";
+import { refuseSecrets, sqlError } from "@patina/database/threads";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { becomeExpendable } from "@patina/system";
 import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
@@ -75,14 +75,14 @@ class Connection {
   async perform(request: Exclude<ReaderRequest, { kind: "open" | "cancel" }>): Promise<ReaderReply> {
     if (request.kind === "next") return this.#next(must(this.#running, "a running query"));
     if (request.kind === "rehearse") {
-      this.#rehearsals ??= new (await import("@patina/store")).Rehearsals(this.#settings.path);
+      this.#rehearsals ??= new (await import("@patina/database")).Rehearsals(this.#settings.path);
       return { kind: "rehearsed", rehearsed: this.#rehearsals.run(request.statements) };
     }
     // Compiles and reads in one snapshot. With an older schema the column names would not fit the rows.
     this.#db.exec("BEGIN");
     this.#refresh.get();
     if (request.kind === "plan") {
-      const { planChange } = await import("@patina/store"); // Queries need only a small part of the package.
+      const { planChange } = await import("@patina/database"); // Queries need only a small part of the package.
       const planned = planChange(this.#db, request.change);
       this.cancel();
       return { kind: "planned", planned };

@@ -2,7 +2,7 @@
 import { setImmediate } from "node:timers/promises";
 import type { AppError, ChangedRow, Statement, WriteOutcome } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { Journal } from "../engine/journal.js";
 import { defaultLiveQueriesLimits, type LiveQueriesLimits } from "../engine/limits.js";
 import type { LiveParams } from "../engine/live-parameters.js";

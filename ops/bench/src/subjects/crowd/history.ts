@@ -13,7 +13,7 @@ import {
   type SqlValue,
 } from "@patina/base";
 import type { OriginRanges } from "@patina/gossip";
-import { encodeBody, encodeKey, encodeState, NO_TABLE } from "@patina/store";
+import { encodeBody, encodeKey, encodeState, NO_TABLE } from "@patina/database";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
 
 interface Row {

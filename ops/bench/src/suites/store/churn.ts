@@ -7,7 +7,7 @@ import { setImmediate } from "node:timers/promises";
 import { join } from "node:path";
 import { defaultAgentConfig } from "@patina/replication";
 import { type Hlc, hlcFromMs, type RowWrite } from "@patina/base";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { AgentStore, commitOne, unlessBusy } from "../../subjects/databases.js";
 import { type Machine, Machines } from "../../subjects/machines.js";
 import { type Figure, figure, figureAlone } from "../../report.js";

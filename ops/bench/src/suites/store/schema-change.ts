@@ -1,7 +1,7 @@
 /** Measures how long it takes to add a column to a table with many rows, and how much of that is sent to the other agents. */
 import { join } from "node:path";
 import { must, Ranges, type RowWrite } from "@patina/base";
-import type { SqliteStore } from "@patina/store";
+import type { SqliteStore } from "@patina/database";
 import { AgentStore, commitOne, rowsWrite } from "../../subjects/databases.js";
 import { Machines, MACHINES_SCHEMA } from "../../subjects/machines.js";
 import { type Figure, figure, figureAlone } from "../../report.js";

@@ -12,8 +12,9 @@ import {
   readManifest,
   takeCheckpoint,
 } from "@patina/checkpoint";
-import { factsOfCheckpoint, PLAINTEXT, prepareDataDir, restoreCluster } from "@patina/recovery";
-import { generationIn, mergeImages, queryImage, SqliteStore, takeDelta, takeImage, TOKENS } from "@patina/store";
+import { factsOfCheckpoint, PLAINTEXT, prepareDataDir } from "@patina/backup";
+import { restoreCluster } from "@patina/restore";
+import { generationIn, mergeImages, queryImage, SqliteStore, takeDelta, takeImage, TOKENS } from "@patina/database";
 import { FIRST, partsOf } from "./model.js";
 
 const CLUSTER = "iad";

@@ -3,7 +3,7 @@
  * guess. In the end, each machine must be as its owner left it, unless another worker has claimed it.
  */
 import { must, originNode, Rng, type RowWrite, type Write } from "@patina/base";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { rowsOf } from "../check.js";
 import { choicesOf, type Scope } from "../choices.js";
 import { beginExploring, endExploring } from "../controlled-chance.js";

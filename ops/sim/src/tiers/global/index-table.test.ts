@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Change, RowWrite } from "@patina/base";
 import { placementWrites } from "@patina/placement";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { SCRATCH_DIR } from "../../machine/scratch.js";
 import { type IndexState, IndexTable } from "./index-table.js";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Change } from "@patina/base";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { SCRATCH_DIR } from "../../machine/scratch.js";
 import { Detail, type DetailEntry } from "./detail.js";
 

@@ -2,7 +2,7 @@
 import type { Asker } from "@patina/api";
 import { asAppError, type Statement } from "@patina/base";
 import { realText } from "@patina/queries";
-import { assertShortSql, eachToken, quoteName } from "@patina/store/threads";
+import { assertShortSql, eachToken, quoteName } from "@patina/database/threads";
 import { asUuid, shortId } from "../ids.js";
 import type { CorrosionAgent } from "../ports.js";
 import { isAboutQuotes, REQUOTE } from "../sql/double-quotes.js";

@@ -1,6 +1,6 @@
 /** Errors in Corrosion's words, which its clients search. An error that only Patina has keeps its cause, remedy and code. */
 import { type AppError, asAppError, shortened, type Statement } from "@patina/base";
-import { numberParameters, tokenize } from "@patina/store/threads";
+import { numberParameters, tokenize } from "@patina/database/threads";
 import { jsonRefusal, type Refusal } from "./exchange.js";
 
 const SEVERAL = "Multiple statements provided";

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SqliteStore } from "@patina/store";
+import { SqliteStore } from "@patina/database";
 import { Database } from "@patina/sqlite";
 import { expect, onTestFinished, test } from "vitest";
 import { shortId } from "../ids.js";

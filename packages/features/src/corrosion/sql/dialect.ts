@@ -2,7 +2,7 @@
 import { Ranges, type SqlValue, type Statement } from "@patina/base";
 import { addJsonContains, typedCellsText } from "@patina/queries";
 import { Database } from "@patina/sqlite";
-import { assertReadStatement, bindable, isWord, tokenize } from "@patina/store/threads";
+import { assertReadStatement, bindable, isWord, tokenize } from "@patina/database/threads";
 import { shortId } from "../ids.js";
 import { REQUOTE, withSingleQuotes } from "./double-quotes.js";
 

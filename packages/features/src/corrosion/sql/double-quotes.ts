@@ -3,7 +3,7 @@
  * may use the same word both ways, so SQLite itself decides for each place.
  */
 import { messageOf } from "@patina/base";
-import { type Token, tokenize } from "@patina/store/threads";
+import { type Token, tokenize } from "@patina/database/threads";
 import type { Database } from "@patina/sqlite";
 
 /** The SQL function of the dialect that does this for statements that run elsewhere. */

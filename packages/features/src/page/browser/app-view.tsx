@@ -3,7 +3,7 @@ import type { PlacedRegion, Placement } from "@patina/client";
 import { failedCheck, isFailing, REASON_TEXTS, reasonFor, type RegionMachines } from "@patina/endpoints";
 import { type AppPlace, causeText, explainCommand } from "@patina/health";
 import type { JSX } from "preact";
-import type { AppHealthPage, FleetOverview } from "../documents.js";
+import type { AppHealthPage, FleetOverview } from "../../overview-documents.js";
 import { ago, count, number } from "../words.js";
 import { AppHistory } from "./app-history.js";
 import { AppShares } from "./app-shares.js";

@@ -1,6 +1,6 @@
 /** Who did what in a cluster, the newest first. */
 import type { JSX } from "preact";
-import type { ClusterReport } from "../documents.js";
+import type { ClusterReport } from "../../overview-documents.js";
 import { clock } from "../words.js";
 import { Badge, Panel, Table } from "./parts.js";
 

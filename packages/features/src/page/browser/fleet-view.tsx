@@ -1,7 +1,7 @@
 /** The first view: is everything healthy, and if not, where is the problem? */
 import { backlogText, factsOfFleet, judgeFleet, uncheckedText } from "@patina/health";
 import type { JSX } from "preact";
-import type { FleetOverview, RegionOverview } from "../documents.js";
+import type { FleetOverview, RegionOverview } from "../../overview-documents.js";
 import { ago, count, number } from "../words.js";
 import { AppList } from "./app-list.js";
 import { Events } from "./events.js";

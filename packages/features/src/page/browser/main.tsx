@@ -1,6 +1,6 @@
 /** The frame of the page: search, the age of the data, and the view that the address names. */
 import { type JSX, render } from "preact";
-import type { FleetOverview } from "../documents.js";
+import type { FleetOverview } from "../../overview-documents.js";
 import { duration } from "../words.js";
 import { AppList } from "./app-list.js";
 import { AppView } from "./app-view.js";

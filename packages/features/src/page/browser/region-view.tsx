@@ -2,7 +2,7 @@
 import { workerOf } from "@patina/health";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import type { ClusterReport, RegionOverview } from "../documents.js";
+import type { ClusterReport, RegionOverview } from "../../overview-documents.js";
 import { ago, count, number } from "../words.js";
 import { usePolled } from "./data.js";
 import { Events } from "./events.js";

@@ -2,7 +2,7 @@
 import { backlogText, isOfBackup } from "@patina/health";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import type { RegionOverview, RestorePoint, RestorePoints, RestorePreview } from "../documents.js";
+import type { RegionOverview, RestorePoint, RestorePoints, RestorePreview } from "../../overview-documents.js";
 import { ago, clock, count, duration, size } from "../words.js";
 import { useAgeMs, usePolled } from "./data.js";
 import { Facts, Headline, Panel, Table, Waiting } from "./parts.js";

@@ -1,6 +1,6 @@
 /** The colours and words for states. How severe a state is comes from the judge. */
 import { type AppState, factsOfRegion, type Finding, judgeFleet, severityOf, type Severity } from "@patina/health";
-import type { ClusterReport, FleetOverview, RegionOverview, WorkerState } from "../documents.js";
+import type { ClusterReport, FleetOverview, RegionOverview, WorkerState } from "../../overview-documents.js";
 
 export type Tone = "good" | "warn" | "bad" | "idle";
 export const TONE_ORDER: readonly Tone[] = ["bad", "warn", "good", "idle"];

@@ -1,7 +1,7 @@
 /** A worker: is it well, since when, and which machines does it run? */
 import { causeText, factsOfRegion, judgeFleet, workerOf } from "@patina/health";
 import type { JSX } from "preact";
-import type { FoundWorkers, RegionOverview, WorkerReport, WorkerState } from "../documents.js";
+import type { FoundWorkers, RegionOverview, WorkerReport, WorkerState } from "../../overview-documents.js";
 import { count, duration, number } from "../words.js";
 import { usePolled } from "./data.js";
 import { appPath, workerPath } from "./navigation.js";

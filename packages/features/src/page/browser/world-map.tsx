@@ -1,6 +1,6 @@
 /** The regions on a map. The list of regions says the same to screen readers. */
 import type { JSX } from "preact";
-import type { RegionOverview } from "../documents.js";
+import type { RegionOverview } from "../../overview-documents.js";
 import { regionPath } from "./navigation.js";
 import { standingOf, TONE_ORDER } from "./tones.js";
 

@@ -1,5 +1,5 @@
 /** Compiles calls: chooses a signature by the types of the arguments, and writes the clauses of aggregates and windows. */
-import { quoteName } from "@patina/store/threads";
+import { quoteName } from "@patina/database/threads";
 import { refusal, unsupported } from "../refusals.js";
 import type { Call, Sort, Window } from "../syntax/tree.js";
 import { isNumber, itemOf, type SqlType } from "../values/sql-types.js";

@@ -1,5 +1,5 @@
 /** Compiles a query: WITH, VALUES, UNION and its kin, and LIMIT. */
-import { foldName } from "@patina/store/threads";
+import { foldName } from "@patina/database/threads";
 import { refusal, unsupported } from "../refusals.js";
 import type { Alias, Body, Expression, Query, Source } from "../syntax/tree.js";
 import { converted } from "./casts.js";

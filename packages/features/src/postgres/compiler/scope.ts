@@ -1,5 +1,5 @@
 /** What the names in an expression can mean. */
-import { foldName } from "@patina/store/threads";
+import { foldName } from "@patina/database/threads";
 import { refusal, tooComplex } from "../refusals.js";
 import { DEPTH_MAX } from "../syntax/cursor.js";
 import type { Expression, Query, Select } from "../syntax/tree.js";

@@ -1,6 +1,6 @@
 /** Compiles one SELECT: its list, its filters, its groups and its order. */
 import { AppError } from "@patina/base";
-import { quoteName } from "@patina/store/threads";
+import { quoteName } from "@patina/database/threads";
 import { refusal, tooComplex } from "../refusals.js";
 import type { Expression, Item, Select, Sort } from "../syntax/tree.js";
 import { assertOrdered, keySql, windowSql } from "./calls.js";

@@ -1,5 +1,5 @@
 /** Compiles FROM: tables, functions, subqueries and their joins. */
-import { foldName, quoteName } from "@patina/store/threads";
+import { foldName, quoteName } from "@patina/database/threads";
 import { refusal, unsupported } from "../refusals.js";
 import type { Alias, Call, Join, Source } from "../syntax/tree.js";
 import { isTime, itemOf, type SqlType } from "../values/sql-types.js";

@@ -1,7 +1,7 @@
 /** Queries of PostgreSQL's clients. This runs in a reader process, and gives each cell the text that PostgreSQL would. */
 import { must, type SqlValue, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
-import { assertReadStatement, quoteName } from "@patina/store/threads";
+import { assertReadStatement, quoteName } from "@patina/database/threads";
 import { announcedFor } from "../column-types.js";
 import type { Column } from "../compiler/scope.js";
 import { compileStatement } from "../compiler/statement.js";

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import type { SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
-import { quoteName } from "@patina/store/threads";
+import { quoteName } from "@patina/database/threads";
 import { LRUCache } from "lru-cache";
 import { COLUMN_TYPES } from "../column-types.js";
 import { refusal, unsupported } from "../refusals.js";

@@ -1,6 +1,6 @@
 /** The columns of tables and views, with the types that follow from their definitions. */
 import type { Database } from "@patina/sqlite";
-import { foldName, quoteName } from "@patina/store/threads";
+import { foldName, quoteName } from "@patina/database/threads";
 import type { Column, Table } from "../compiler/scope.js";
 import { columnsOfView } from "../compiler/statement.js";
 import { declaredType, isNumber, type SqlType } from "../values/sql-types.js";

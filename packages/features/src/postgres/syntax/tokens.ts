@@ -1,5 +1,5 @@
 /** Splits SQL into tokens by PostgreSQL's rules. SQLite's quotes for names and its blobs are read too. */
-import { foldName } from "@patina/store/threads";
+import { foldName } from "@patina/database/threads";
 import { refusal, unsupported } from "../refusals.js";
 
 export interface Token {

@@ -1,5 +1,5 @@
 /** Splits a client's text into statements, and tells queries from the commands that drivers send around them. */
-import { quoteName } from "@patina/store/threads";
+import { quoteName } from "@patina/database/threads";
 import { type Token, tokensOf } from "../syntax/tokens.js";
 import { PostgresError } from "./errors.js";
 

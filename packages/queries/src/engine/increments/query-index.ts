@@ -3,7 +3,7 @@
  * meet now, and those that read its table without any equality.
  */
 import type { SqlValue } from "@patina/base";
-import { quoteName } from "@patina/store/threads";
+import { quoteName } from "@patina/database/threads";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { bucketOf, type Equalities } from "../plan/equalities.js";
 import { keyText } from "../value-text.js";

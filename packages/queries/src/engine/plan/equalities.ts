@@ -3,7 +3,7 @@
  * does not concern, since the query's own statement decides. It must never miss one.
  */
 import type { SqlValue } from "@patina/base";
-import { inside, isWord, itemsOf, type Token } from "@patina/store/threads";
+import { inside, isWord, itemsOf, type Token } from "@patina/database/threads";
 import { columnOf, type Source, type SourceColumn, type Tokens } from "./select-parts.js";
 
 /** A row can concern the query only if `bucketOf` its values in these columns is one of these buckets. */

@@ -1,5 +1,5 @@
 /** Decides whether a query's groups can be computed one by one, with the same result as a run of the whole query. */
-import { inside, isWord, itemsOf, withoutParentheses } from "@patina/store/threads";
+import { inside, isWord, itemsOf, withoutParentheses } from "@patina/database/threads";
 import { columnOf, isNamed, type SelectParts, type Tokens } from "./select-parts.js";
 
 /** Aggregates whose result does not depend on the order in which SQLite reads the rows. */

@@ -6,7 +6,7 @@
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM …                          every row, with its match
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM … WHERE "h"."id" = @k0     the rows of one host
  */
-import { conjunctsOf, isWord, quoteName } from "@patina/store/threads";
+import { conjunctsOf, isWord, quoteName } from "@patina/database/threads";
 import { TICK } from "../sql-functions.js";
 import { type ConstantOf, type Equalities, equalitiesOf } from "./equalities.js";
 import { groupTermsOf } from "./groups.js";

@@ -11,7 +11,7 @@ import {
   numberParameters,
   parseSchema,
   tokenize,
-} from "@patina/store/threads";
+} from "@patina/database/threads";
 import type { Database } from "@patina/sqlite";
 import { bindParameters, textOf } from "../live-parameters.js";
 import type { QuerySpec } from "../query-spec.js";

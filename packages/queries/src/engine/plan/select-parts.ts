@@ -1,5 +1,5 @@
 /** Splits a SELECT of tables into its clauses. SQLite must have compiled the text first: nothing here checks its syntax. */
-import { isWord, nameOf, type parseSchema, splitAt, type Token } from "@patina/store/threads";
+import { isWord, nameOf, type parseSchema, splitAt, type Token } from "@patina/database/threads";
 
 export type Tokens = readonly Token[];
 export type Table = ReturnType<typeof parseSchema>["tables"][number];

@@ -1,0 +1,110 @@
+/** The checkpoint part of an agent's API. */
+import type { CheckpointsPort } from "@patina/api";
+import { AppError, asAppError, type ErrorCode } from "@patina/base";
+import {
+  listCheckpoints,
+  type Manifest,
+  type ObjectStore,
+  probeKey,
+  type Proof,
+  readManifest,
+  verifyCheckpoint,
+} from "@patina/checkpoint";
+import type { CheckpointNote } from "@patina/database";
+import { newBytes } from "@patina/system";
+import type { DeltaThread } from "./taking/delta-thread.js";
+import { verifyByRestore } from "./restoring/restore-aside.js";
+
+/** Present when an object store is configured. */
+export interface CheckpointParts {
+  readonly objects: ObjectStore;
+  readonly cluster: string;
+  readonly takeBase: () => Promise<Manifest>;
+  readonly deltas: DeltaThread;
+  readonly drill: (id: string) => Promise<Proof>;
+  readonly notes: () => readonly CheckpointNote[];
+  readonly status: { look(): { readonly behindSeconds: number } };
+  readonly onFailed: (work: "take" | "drill", error: unknown) => void;
+}
+
+/** These refuse a request, and say nothing about the checkpoints. */
+const REFUSALS = new Set<ErrorCode>(["bad-request", "checkpoint-unknown", "not-ready", "too-many"]);
+
+export function isRefusal(thrown: unknown): boolean {
+  return REFUSALS.has(asAppError(thrown).code);
+}
+
+export class Checkpoints implements CheckpointsPort {
+  readonly #parts: CheckpointParts | undefined;
+
+  /** Undefined without an object store: then every call throws. */
+  constructor(parts: CheckpointParts | undefined) {
+    this.#parts = parts;
+  }
+
+  async create(): Promise<Manifest> {
+    return this.#reporting("take", this.#configured().takeBase());
+  }
+
+  async list(): ReturnType<CheckpointsPort["list"]> {
+    const { objects, cluster } = this.#configured();
+    return listCheckpoints(objects, cluster);
+  }
+
+  async show(id: string): Promise<Manifest> {
+    const { objects, cluster } = this.#configured();
+    return readManifest(objects, cluster, id);
+  }
+
+  async verify(id: string, withData: boolean): ReturnType<CheckpointsPort["verify"]> {
+    const { objects, cluster } = this.#configured();
+    return withData
+      ? verifyByRestore(objects, cluster, id, async () => this.drill(id))
+      : verifyCheckpoint(objects, cluster, id, { data: false });
+  }
+
+  async drill(id: string): Promise<Proof> {
+    return this.#reporting("drill", this.#configured().drill(id));
+  }
+
+  notes(): readonly CheckpointNote[] {
+    return this.#configured().notes();
+  }
+
+  waitingMs(): number {
+    return Math.ceil(this.#configured().status.look().behindSeconds * 1000);
+  }
+
+  async beyond(id: string): Promise<Readonly<Record<string, number>>> {
+    const { objects, cluster, deltas } = this.#configured();
+    return deltas.countBeyond((await readManifest(objects, cluster, id)).holdings);
+  }
+
+  async probe(): Promise<string> {
+    const { objects, cluster } = this.#configured();
+    return writeProbe(objects, cluster);
+  }
+
+  async #reporting<T>(work: "take" | "drill", outcome: Promise<T>): Promise<T> {
+    try {
+      return await outcome;
+    } catch (thrown) {
+      if (!isRefusal(thrown)) this.#configured().onFailed(work, thrown);
+      throw thrown;
+    }
+  }
+
+  #configured(): CheckpointParts {
+    if (this.#parts !== undefined) return this.#parts;
+    throw new AppError("bad-request", "this agent has no object store for checkpoints", {
+      hint: 'Set store = "file:///…" under [checkpoint] in its configuration and restart it.',
+    });
+  }
+}
+
+/** Writes a small object that no other store has, and returns its key. */
+export async function writeProbe(objects: ObjectStore, cluster: string): Promise<string> {
+  const key = probeKey(cluster, Buffer.from(newBytes(16)).toString("hex"));
+  await objects.putIfAbsent(key, Buffer.from('{"fmt":1}'));
+  return key;
+}

@@ -1,0 +1,106 @@
+/**
+ * A drill restores a checkpoint into a temporary directory, with the code of a real restore, and compares the result with the
+ * live data. Only this proves that a checkpoint can be restored, and shows how long it takes.
+ */
+import { AppError, messageOf, must } from "@patina/base";
+import {
+  chainBytes,
+  damagedCheckpoint,
+  markDamaged,
+  markUnrestorable,
+  type Manifest,
+  type ObjectStore,
+  type Proof,
+  readChain,
+  recordProof,
+  verifyCheckpoint,
+  isDamage,
+} from "@patina/checkpoint";
+import { compareSample } from "@patina/database";
+import { restoreAside } from "../restoring/restore-aside.js";
+
+export interface Drill {
+  readonly objects: ObjectStore;
+  readonly cluster: string;
+  /** An id, `latest`, or a time. */
+  readonly which: string;
+  /** The temporary copy goes beside this directory, so its file system needs room. */
+  readonly nodeDir: string;
+  readonly nodeId: string;
+  /** The live database. */
+  readonly livePath: string;
+  readonly monotonicMs: () => number;
+}
+
+/** Rows per table that are compared with the live database. */
+const SAMPLE_PER_TABLE = 200;
+
+/**
+ * Returns the proof that was stored. Throws `disk-full` before fetching anything, and `checkpoint-damaged` when the restored
+ * data differs. Then every damaged object is marked, so that checks which read no data report it, too.
+ */
+export async function drill(what: Drill): Promise<Proof> {
+  try {
+    return await perform(what);
+  } catch (thrown) {
+    if (isDamage(thrown)) await condemnDamaged(what, thrown);
+    throw thrown;
+  }
+}
+
+/** Reports the drill's finding even if marking fails. */
+async function condemnDamaged({ objects, cluster, which }: Drill, why: AppError): Promise<void> {
+  try {
+    const { findings, spared } = await verifyCheckpoint(objects, cluster, which, { data: true });
+    await markDamaged(objects, cluster, [...findings, ...spared]);
+    const checkpoint = damagedCheckpoint(why);
+    if (findings.length === 0 && checkpoint !== undefined && why.details["object"] === undefined)
+      await markUnrestorable(objects, cluster, checkpoint);
+  } catch (thrown) {
+    throw new AppError(
+      why.code,
+      `${why.message}; the checkpoint could not be marked as damaged: ${messageOf(thrown)}`,
+      {
+        ...(why.hint === undefined ? {} : { hint: why.hint }),
+        details: why.details,
+        cause: thrown,
+      },
+    );
+  }
+}
+
+async function perform(what: Drill): Promise<Proof> {
+  const { objects, cluster, nodeDir, nodeId, livePath, monotonicMs } = what;
+  const beganMs = monotonicMs();
+  const chain = await readChain(objects, cluster, what.which);
+  const { tookMs, sampled } = await restoreAside(
+    { objects, chain, prefix: `${nodeDir}.drill-`, isInWorker: true, isTest: true },
+    (database) => ({ tookMs: Math.round(monotonicMs() - beganMs), sampled: compare(database, livePath, chain) }),
+  );
+  const proof = { ...factsOf(chain), cluster, by: nodeId, tookMs, sampled, atMs: Math.floor(await objects.now()) };
+  await recordProof(objects, proof);
+  return proof;
+}
+
+function factsOf(chain: readonly Manifest[]): Pick<Proof, "fmt" | "base" | "checkpoint" | "bytes" | "rows"> {
+  const base = must(chain[0], "a base");
+  const newest = must(chain.at(-1), "a checkpoint");
+  const bytes = chainBytes(chain);
+  const counts = Object.values(newest.tables).map(({ rows: count }) => count);
+  // A delta counts only its own rows.
+  const rows = counts.reduce((sum, count) => (sum === null || count === null ? null : sum + count), 0);
+  return { fmt: 1, base: base.id, checkpoint: newest.id, bytes, rows };
+}
+
+function compare(restored: string, live: string, chain: readonly Manifest[]): number {
+  const { compared, differing } = compareSample(restored, live, SAMPLE_PER_TABLE);
+  if (differing.length === 0) return compared;
+  const id = must(chain.at(-1), "a checkpoint").id;
+  throw new AppError(
+    "checkpoint-damaged",
+    `${id} and this agent have different rows for the same version in ${differing.join(", ")}`,
+    {
+      hint: "Run `patina verify --scrub` on the cluster: the checkpoint or this agent's database was changed.",
+    },
+  );
+}

@@ -1,0 +1,16 @@
+/** The finding of an agent whose database has stamps from the future. All its writes are stamped above them. */
+import { hlcToMs } from "@patina/base";
+import { GLOBAL_CLUSTER } from "@patina/operator";
+import type { SqliteStore } from "@patina/database";
+import { isAhead } from "./restoring/admission.js";
+
+export function futureStampsFault(
+  store: Pick<SqliteStore, "cluster" | "highWater">,
+  nowMs: number,
+): string | undefined {
+  if (!isAhead(store.highWater(), nowMs)) return undefined;
+  const { name } = store.cluster;
+  const where = name === GLOBAL_CLUSTER ? "--global" : `--region ${name}`;
+  const until = new Date(hlcToMs(store.highWater())).toISOString();
+  return `this agent has timestamps from the future, so other agents hold back its writes until ${until}. Once all clocks are right, run \`patina region restore ${where} --from latest --replace\`. See ops/guide/operate/checkpoints.md#stamps-from-the-future`;
+}

@@ -1,0 +1,46 @@
+/**
+ * The backup work of a running agent: when it takes checkpoints, how it tests them, and how it starts from one. The format and
+ * the object store clients are in packages/checkpoint. The commands that an operator runs are in packages/restore.
+ *
+ *   service.ts     connects the parts for one agent
+ *   taking/        writes bases and deltas
+ *   schedule/      decides when checkpoints are taken, tested, replaced and pruned
+ *   drill/         runs test restores
+ *   restoring/     starts an agent from a checkpoint
+ *   lost-writes/   detects writes that the backup has and the running agents lack
+ *   store/         opens the agent's object store, and follows a move to another one
+ *   rewrite/       applies the row changes that an operator's undo sends to this agent
+ *   salvage/       lists the rows that this agent saved before a restore replaced them
+ */
+export { Checkpoints } from "./checkpoints.js";
+export { checkpointConfigSchema } from "./config.js";
+export { removeLeftovers } from "./drill/drill-runner.js";
+export { restoreIfNecessary, startCheckpoints } from "./open.js";
+export { futureStampsFault } from "./future-stamps.js";
+export { keepFleetMark, refuseForeignDatabase } from "./own-database.js";
+export { claimantOf, PLAINTEXT } from "./claimant.js";
+export { GenerationWatch } from "./restoring/generation-watch.js";
+export { beginFrom, prepareDataDir } from "./restoring/prepare-data-dir.js";
+export { restoreAside, verifyByRestore } from "./restoring/restore-aside.js";
+export { aliveIn, CheckpointService } from "./service.js";
+export { factsOfCheckpoint } from "./taking/facts.js";
+export { removeUntaken } from "./taking/taking.js";
+export { rewriteAt } from "./rewrite/at-agent.js";
+export type { Action } from "./rewrite/decide.js";
+export { SalvageFiles, salvageId } from "./salvage/salvage-files.js";
+export { AgentStore } from "./store/agent-store.js";
+export { CREATE_ONLY_TEST_EVERY_MS } from "./store/create-only-watch.js";
+export { openSource, openStore, type Patience } from "./store/open-store.js";
+export { keyFileNameIn, type StoreLocation, storeLocationOf } from "./store/store-setting.js";
+export { eventOfRestore, type Restored } from "./restoring/restore-event.js";
+export { confirmByStore } from "./lost-writes/store-witness.js";
+export { isAnyRunning } from "./restoring/prepare-data-dir.js";
+export { isAhead, type RevokedHost, revokedHostsIn, revokedSince } from "./restoring/admission.js";
+export { floorOf } from "./restoring/adopt-chain.js";
+export { tipOf } from "./restoring/guarded-search.js";
+export { quarantineName } from "./restoring/prepare-data-dir.js";
+export { remedyForLoss } from "./restoring/refused-loss.js";
+export { type RestoreState, withRestoredState } from "./restoring/restore-aside.js";
+export { keyOfGeneration } from "./restoring/restore-event.js";
+export { ACTIONS, type Bounds, decide, endOfMs, type LeftBecause, type Present, type Rules } from "./rewrite/decide.js";
+export { S3_LIMITS } from "./store/open-store.js";

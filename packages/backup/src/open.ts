@@ -1,0 +1,99 @@
+/** Connects an agent with the object store of its checkpoints: before its data directory is opened, and once it runs. */
+import type { AppError } from "@patina/base";
+import type { ObjectStore } from "@patina/checkpoint";
+import { type DataDir, noteWait, type Wait } from "@patina/data-dir";
+import type { Credentials } from "@patina/security";
+import type { SqliteStore } from "@patina/database";
+import { systemNow } from "@patina/system";
+import type { Logger } from "@patina/telemetry";
+import { claimantOf } from "./claimant.js";
+import type { RunningAgent } from "./running-agent.js";
+import type { RecoveryConfig } from "./config.js";
+import type { Start } from "./restoring/prepare-data-dir.js";
+import type { Restored } from "./restoring/restore-event.js";
+import { prepareOrWait } from "./restoring/wait-for-restorable.js";
+import { CheckpointService, type StoreAtStart } from "./service.js";
+import { openStore } from "./store/open-store.js";
+import type { StoreLocation } from "./store/store-setting.js";
+
+/** How long an agent with data waits at its start to hear of a newer generation. `GenerationWatch` goes on asking while it serves. */
+const LOOK_WITHIN_MS = 3000;
+
+/** Restores the data directory if necessary. */
+export async function restoreIfNecessary(
+  config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
+  credentials: Credentials | undefined,
+  log: Logger,
+  asked: Pick<Start, "databasePath" | "generationAtSeeds">,
+): Promise<StoreAtStart & { generation: number; restored: Restored | undefined }> {
+  let restored: Restored | undefined;
+  let damageAtStart: string | undefined;
+  let whyUnread: string | undefined;
+  const { store, key_file: keyFile } = config.checkpoint ?? {};
+  let isNoted = true; // An earlier process may have left its note.
+  const note = (wait?: Wait): void => {
+    if (isNoted || wait !== undefined) noteWait(config.node_dir, wait);
+    isNoted = wait !== undefined;
+  };
+  note();
+  const generation = await prepareOrWait({
+    objects:
+      store === undefined ? undefined : await openStore({ store, keyFile }, { readsKeyLater: true, isForAgent: true }),
+    cluster: config.cluster.name,
+    claimant: claimantOf(credentials),
+    seeds: config.gossip.seeds,
+    nodeDir: config.node_dir,
+    ...asked,
+    bootstrap: config.checkpoint?.bootstrap ?? true,
+    wallMs: () => systemNow().wallMs,
+    lookWithinMs: LOOK_WITHIN_MS,
+    onWaiting: note,
+    onProgress: () => note(),
+    onRestored: (from) => (restored = from),
+    onUnread: (reason) => (whyUnread = reason),
+    say: (message, details) => log.warn(details, message),
+    onDamaged: (reason) => {
+      damageAtStart = reason;
+      log.error({ reason }, "a checkpoint is damaged and cannot be used");
+    },
+  }).finally(note);
+  return { generation, damageAtStart, whyUnread, restored };
+}
+
+export function startCheckpoints(
+  parts: StoreAtStart & {
+    readonly config: RecoveryConfig;
+    readonly objects: ObjectStore | undefined;
+    /** Where `objects` is at present, which a move changes. Default: as configured. */
+    readonly location?: StoreLocation | undefined;
+    /** Has the present certificates; undefined for plaintext. */
+    readonly watch: { readonly credentials: Credentials; follow(onRenewed: () => void): void } | undefined;
+    readonly store: SqliteStore;
+    readonly driver: RunningAgent;
+    readonly dataDir: DataDir;
+    readonly version: string;
+    readonly log: Logger;
+    readonly onFatal: (error: AppError) => void;
+  },
+): CheckpointService | undefined {
+  const { config, objects, dataDir, watch, ...rest } = parts;
+  if (objects === undefined || config.checkpoint === undefined) return undefined;
+  const { schedule, retention, store, key_file: keyFile } = config.checkpoint;
+  const location = parts.location ?? { store, keyFile };
+  const { path: nodeDir, databasePath, identity } = dataDir;
+  const { nodeId } = identity;
+  const service = new CheckpointService({
+    ...rest,
+    objects,
+    openAfresh: async () => openStore(location, { patience: "short", readsKeyLater: true, isForAgent: true }),
+    claimant: () => claimantOf(watch?.credentials),
+    location,
+    retention: retention === "none" ? undefined : retention,
+    schedule: schedule === "off" ? undefined : schedule,
+    nodeDir,
+    databasePath,
+    nodeId,
+  });
+  watch?.follow(() => service.ownership.look());
+  return service;
+}

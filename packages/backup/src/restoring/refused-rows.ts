@@ -1,0 +1,29 @@
+/** Puts the rows of refused checkpoints aside, in the directory of the database that lacks them. Its agent reports these files. */
+import { dirname, join } from "node:path";
+import { AppError, parseHoldings } from "@patina/base";
+import { type ObjectStore, readChain } from "@patina/checkpoint";
+import { describeImage, salvage } from "@patina/database";
+import { restoreAside } from "./restore-aside.js";
+
+export async function salvageRefused(
+  objects: ObjectStore,
+  database: string,
+  checkpoints: readonly string[],
+  say: (message: string, details: Readonly<Record<string, string | number>>) => void,
+): Promise<void> {
+  for (const checkpoint of checkpoints) {
+    const { cluster, holdings } = describeImage(database);
+    const file = `salvage.refused-${checkpoint}.ndjson`;
+    try {
+      const chain = await readChain(objects, cluster, checkpoint);
+      const rows = await restoreAside({ objects, chain, prefix: `${database}.refused-` }, (refused) =>
+        salvage(refused, parseHoldings(holdings), join(dirname(database), file), { restored: database }),
+      );
+      say("saved the rows of a refused checkpoint", { rows, file });
+    } catch (thrown) {
+      // A checkpoint that the node does not need must not keep it from starting.
+      if (!(thrown instanceof AppError && /^checkpoint-|^disk-full$|-archived$/.test(thrown.code))) throw thrown;
+      say("cannot save the rows of a refused checkpoint", { checkpoint, reason: thrown.message });
+    }
+  }
+}

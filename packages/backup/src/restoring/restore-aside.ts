@@ -1,0 +1,190 @@
+/**
+ * Restores a checkpoint into a temporary directory, with the code of a real restore. Only this proves that the checkpoint can be
+ * restored: each delta is applied, and every digest is compared.
+ */
+import { mkdtemp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { copyTokens, mergeImages, mergeOrigins } from "@patina/database";
+import { newNodeId } from "@patina/system";
+import {
+  authoritiesOf,
+  type Branches,
+  type OnProgress,
+  type Damaged,
+  DATABASE_FILE,
+  type Manifest,
+  type ObjectStore,
+  restoreDataDir,
+  unpackInCallingThread,
+  ChainSearch,
+  damagedCheckpoint,
+  type Finding,
+  isDamage,
+  verifyCheckpoint,
+  type VerifyReport,
+} from "@patina/checkpoint";
+import { adoptChain } from "./adopt-chain.js";
+import type { RevokedHost } from "./admission.js";
+import { GuardedSearch, tipOf } from "./guarded-search.js";
+import { removeGently } from "../remove-gently.js";
+
+export interface RestoreAside {
+  readonly objects: ObjectStore;
+  /** The base, and the deltas after it, in order. */
+  readonly chain: readonly Manifest[];
+  /** The temporary directory's name begins with this path, so its file system needs room for a copy. */
+  readonly prefix: string;
+  /** Decompresses in the calling thread instead of Node's thread pool. */
+  readonly isInWorker?: boolean;
+  /** Trusts no check that was made when the checkpoint was taken. */
+  readonly isTest?: boolean;
+  readonly onProgress?: OnProgress | undefined;
+}
+
+/** Returns what `use` makes of the restored database. Throws `disk-full` before it fetches anything, and `checkpoint-damaged`. */
+export async function restoreAside<T>(restore: RestoreAside, use: (database: string) => T | Promise<T>): Promise<T> {
+  const { objects, chain, prefix, isInWorker = false, onProgress = () => undefined } = restore;
+  const aside = await mkdtemp(prefix);
+  const restored = join(aside, "node");
+  try {
+    await restoreDataDir({
+      objects,
+      chain,
+      dataDir: restored,
+      replace: false,
+      onProgress: (progress) => {
+        // These steps only rename the temporary directory, but read as if an agent's data were replaced.
+        if (progress.phase !== "quarantine" && progress.phase !== "publish") onProgress(progress);
+      },
+      quarantineName: "old",
+      prepare: async (image, deltas) => adoptChain(image, chain, deltas, undefined, restore.isTest),
+      ...(isInWorker ? { unpack: unpackInCallingThread } : {}),
+    });
+    return await use(join(restored, DATABASE_FILE));
+  } finally {
+    await removeGently(join(restored, DATABASE_FILE));
+    await rm(aside, { recursive: true, force: true });
+  }
+}
+
+/** Adds the further branches to `database`, which was restored from the first. Throws like `restoreAside` and `guard.confirm`. */
+export async function mergeBranches(
+  database: string,
+  branches: Branches,
+  restore: Omit<RestoreAside, "chain">,
+  guard: GuardedSearch | undefined,
+): Promise<void> {
+  guard?.learn(database);
+  for (const chain of branches.slice(1)) {
+    await restoreAside({ ...restore, chain }, (other) => {
+      guard?.learn(other);
+      mergeImages(database, other);
+    });
+  }
+  guard?.confirm(branches);
+}
+
+/** A refused branch may have the only copy of other members' versions, and of its own host's revocation. Throws like `restoreAside`. */
+export async function mergeRelayed(
+  database: string,
+  guard: GuardedSearch,
+  restore: Omit<RestoreAside, "chain">,
+): Promise<void> {
+  // Running members have their versions whole, while the branch may have overwritten parts of them.
+  if (guard.hasMembers) return;
+  for (const chain of guard.refused) {
+    const editor = { node: newNodeId(), wallMs: Math.floor(await restore.objects.now()) };
+    await restoreAside({ ...restore, chain }, (other) => {
+      mergeOrigins(database, other, guard.admitsFrom(tipOf(chain)));
+      copyTokens(database, other, guard.revocations, editor);
+    });
+  }
+}
+
+export interface RestoreState extends Omit<RestoreAside, "chain"> {
+  readonly cluster: string;
+  /** `latest` or a time, for everything that the store has up to then. An id selects only that checkpoint. */
+  readonly which: string;
+  /** Hears of damage that costs writes, before `use` is called. */
+  readonly onDamaged?: (damaged: Damaged) => void;
+  /** Revocations that the checkpoints may lack. */
+  readonly revoked?: readonly RevokedHost[];
+  /** Leaves out checkpoints with later stamps. */
+  readonly stampsUntilMs?: number;
+  readonly say?: (message: string) => void;
+}
+
+export interface RestoredState {
+  /** A temporary file, which the caller may change. */
+  readonly database: string;
+  readonly branches: Branches;
+  /** Checkpoints that were left out, because they cannot be restored, and whose writes are missing. */
+  readonly damaged: readonly Damaged[];
+  /** The last checkpoints of branches that were left out, because members would refuse their rows. */
+  readonly refused: readonly string[];
+}
+
+/** Returns what `use` makes of the most complete state that can be restored. Throws `checkpoint-damaged` if none can. */
+export async function withRestoredState<T>(
+  restore: RestoreState,
+  use: (state: RestoredState) => T | Promise<T>,
+): Promise<T> {
+  const search = await ChainSearch.from(restore.objects, restore.cluster, restore.which);
+  const { objects, cluster, revoked = [], stampsUntilMs = Infinity, say = () => undefined } = restore;
+  const { ended } = await authoritiesOf(objects, cluster);
+  const guard = new GuardedSearch(search, {
+    cluster,
+    revoked,
+    ended,
+    clock: { nowMs: stampsUntilMs, behindMs: 0 },
+    say,
+  });
+  for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
+    const attempt = { isRestored: false };
+    try {
+      return await restoreAside({ ...restore, chain: branches[0] }, async (database) => {
+        await mergeBranches(database, branches, restore, guard);
+        await mergeRelayed(database, guard, restore);
+        attempt.isRestored = true;
+        const damaged = await search.lossesOf(branches);
+        for (const each of damaged) restore.onDamaged?.(each);
+        return use({
+          database,
+          branches,
+          damaged,
+          refused: guard.refused.map((chain) => tipOf(chain).id),
+        });
+      });
+    } catch (thrown) {
+      if (attempt.isRestored) throw thrown;
+      guard.reject(branches, thrown);
+    }
+  }
+  for (const each of search.damaged) restore.onDamaged?.(each);
+  throw search.exhausted;
+}
+
+/** Reads every byte of a checkpoint, and then lets `restore` try it, since intact bytes can still lack or contradict rows. */
+export async function verifyByRestore(
+  objects: ObjectStore,
+  cluster: string,
+  which: string,
+  restore: (chain: readonly Manifest[]) => Promise<unknown>,
+): Promise<VerifyReport> {
+  const report = await verifyCheckpoint(objects, cluster, which, { data: true });
+  const { chain, findings } = report;
+  if (chain === undefined || findings.length > 0) return report;
+  try {
+    await restore(chain);
+    return report;
+  } catch (thrown) {
+    return { ...report, findings: [restoreFinding(thrown, chain)] };
+  }
+}
+
+/** The finding of a failed test restore. Rethrows errors that are not about damage. */
+function restoreFinding(thrown: unknown, chain: readonly Manifest[]): Finding {
+  if (!isDamage(thrown)) throw thrown;
+  const object = damagedCheckpoint(thrown) ?? chain.at(-1)?.id ?? "";
+  return { object, problem: "damaged", expected: "a checkpoint that can be restored", got: thrown.message };
+}

@@ -1,0 +1,68 @@
+/** Writes a batch of an undo or a replay at one agent. The same batch may be sent again if its answer was lost. */
+import type { AgentPort, RewriteAnswer, RewriteBatch } from "@patina/api";
+import { AppError, type ErrorCode, messageOf, type RowWrite, type SqlValue } from "@patina/base";
+import { decodeKey, defaultStoreLimits, parseSchema, type TableSchema } from "@patina/database";
+import { isSameRow } from "./decide.js";
+
+type Agent = Pick<AgentPort, "cluster" | "schema" | "write" | "object">;
+
+/** One row can cause these, and must not hold up the others. */
+const ROW_ERRORS: readonly ErrorCode[] = [
+  "not-owner",
+  "sql-error",
+  "bad-request",
+  "row-too-large",
+  "transaction-too-large",
+];
+
+/** Throws `not-ready`, `generation-over`, `table-unknown`, `bad-request`, and the errors of the store. */
+export async function rewriteAt(agent: Agent, hasSynced: boolean, batch: RewriteBatch): Promise<RewriteAnswer> {
+  const table = tableFor(agent, hasSynced, batch);
+  const writes = batch.rows.map((row): RowWrite => ({
+    table: table.name,
+    values: valuesOf(batch.columns, row.values),
+    deleted: row.deleted,
+    unlessAfter: BigInt(row.unless_after),
+    ...(batch.stand_in && table.ownerColumn !== undefined ? { claim: true } : {}),
+  }));
+  if (writes.length === 0) return { left: [] };
+  const together = await agent.write({ kind: "rows", rows: writes });
+  if (together.ok && together.rows.length === writes.length) return { left: [] };
+  if (!together.ok && !ROW_ERRORS.includes(together.error.code)) throw together.error;
+  const each = writes.map(async (write, row): Promise<RewriteAnswer["left"]> => {
+    const outcome = together.ok ? together : await agent.write({ kind: "rows", rows: [write] });
+    if (outcome.ok) return hasState(agent, table, write) ? [] : [{ row, why: "newer" }];
+    if (!ROW_ERRORS.includes(outcome.error.code)) throw outcome.error;
+    return [{ row, why: "refused", detail: outcome.error.message }];
+  });
+  return { left: (await Promise.all(each)).flat() };
+}
+
+/** The schema names none of the engine's own tables, so tokens and members cannot be written here. */
+function tableFor(agent: Agent, hasSynced: boolean, batch: RewriteBatch): TableSchema {
+  const hint = "Run the command again.";
+  const { name, generation } = agent.cluster;
+  if (!hasSynced) throw new AppError("not-ready", "the agent has not caught up, so it may lack newer writes", { hint });
+  if (batch.generation !== generation)
+    throw new AppError("generation-over", `${name} is in generation ${generation}, not ${batch.generation}`, { hint });
+  const table = parseSchema(agent.schema().sql).tables.find((it) => it.name === batch.table);
+  if (table === undefined) throw new AppError("table-unknown", `no such table: ${batch.table}`, { hint });
+  return table;
+}
+
+function valuesOf(columns: readonly string[], base64: string): Record<string, SqlValue> {
+  try {
+    const values = decodeKey(Buffer.from(base64, "base64"), defaultStoreLimits.transactionBytesMax);
+    if (values.length !== columns.length) throw new Error(`${values.length} values for ${columns.length} columns`);
+    return Object.fromEntries(columns.map((name, i) => [name, values[i] ?? null]));
+  } catch (cause) {
+    const hint = "Use `patina region undo --region REGION --to TIME` or `patina salvage replay --region REGION`.";
+    throw new AppError("bad-request", `a row cannot be read: ${messageOf(cause)}`, { cause, hint });
+  }
+}
+
+function hasState(agent: Agent, table: TableSchema, { values, deleted }: RowWrite): boolean {
+  const found = agent.object(table.name, Object.fromEntries(table.key.map((name) => [name, values[name] ?? null])));
+  const present = found && Object.keys(values).map((name) => found.values[name] ?? null);
+  return isSameRow(deleted === true ? undefined : Object.values(values), present);
+}

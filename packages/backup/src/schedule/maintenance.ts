@@ -1,0 +1,149 @@
+/**
+ * Verifies the newest base by a test restore, and deletes checkpoints that retention releases. One member does each of them per
+ * period; a member does not verify its own base unless it is alone. `upkeep.ts` acts on a test restore that fails.
+ */
+import {
+  claimPeriod,
+  type ObjectStore,
+  partsOfId,
+  prune,
+  type PruneReport,
+  type Proof,
+  type RetentionName,
+  turnOf,
+  type Work,
+} from "@patina/checkpoint";
+import type { CheckpointNote } from "@patina/database";
+import type { StoreClock } from "../store-clock.js";
+import { notedIn } from "./noted.js";
+
+export interface MaintenanceOptions {
+  readonly objects: ObjectStore;
+  readonly cluster: { readonly name: string; readonly generation: number };
+  readonly self: string;
+  /** The other live members. */
+  readonly others: () => readonly string[];
+  readonly notes: () => readonly CheckpointNote[];
+  /** Undefined to delete nothing. */
+  readonly retention: RetentionName | undefined;
+  readonly drill: (id: string) => Promise<Proof>;
+  /** The node that took a checkpoint, from its manifest. */
+  readonly takerOf: (id: string) => Promise<string>;
+  readonly onPruned: (report: PruneReport) => void;
+  /** The next period tries again. */
+  readonly onFailed: (work: "drill" | "prune", error: unknown) => void;
+}
+
+const DAY_MS = 86_400_000;
+/** A new base is verified within an hour, and a failed drill is retried an hour later. */
+const DRILL_EVERY_MS = 3_600_000;
+/** Longer than a drill or a prune takes. */
+const CLAIM_TTL_MS = 60 * 60_000;
+const HOLD_OFF_MS = 15 * 60_000;
+
+interface Turn {
+  readonly work: Work;
+  readonly period: number;
+  /** The object store's time. */
+  readonly nowMs: number;
+}
+
+export class CheckpointMaintenance {
+  readonly #options: MaintenanceOptions;
+  /** The last period that some member claimed, to save further requests. */
+  readonly #settled = new Map<Work, number>();
+  /** When to retry a claim that the object store did not answer. A short outage must not cost a whole day. */
+  readonly #heldOffUntilMs = new Map<Work, number>();
+
+  constructor(options: MaintenanceOptions) {
+    this.#options = options;
+  }
+
+  /** Does the work that is due and this member's turn. Never throws. */
+  async doWhatIsDue(clock: StoreClock): Promise<void> {
+    await this.#attempt("drill", async () => {
+      const nowMs = await clock.nowMs();
+      const base = baseToDrill(this.#options.notes(), nowMs);
+      const period = Math.floor(nowMs / DRILL_EVERY_MS);
+      if (base !== undefined) await this.#drill(base, { work: "drill", period, nowMs });
+    });
+    await this.#attempt("prune", async () => {
+      const { retention } = this.#options;
+      const nowMs = await clock.nowMs();
+      const period = Math.floor(nowMs / DAY_MS);
+      if (retention !== undefined) await this.#prune(retention, { work: "prune", period, nowMs });
+    });
+  }
+
+  async #attempt(work: "drill" | "prune", perform: () => Promise<unknown>): Promise<void> {
+    try {
+      await perform();
+    } catch (thrown) {
+      this.#options.onFailed(work, thrown);
+    }
+  }
+
+  async #drill(base: string, turn: Turn): Promise<void> {
+    const { drill, self, others, notes, cluster } = this.#options;
+    if (this.#settled.get("drill") === turn.period) return;
+    const isOurs = (await this.#takerOf(base, turn.period)) === self;
+    if ((isOurs && others().length > 0) || !(await this.#isMine(turn))) return;
+    // The notes name the newest checkpoint without a list of all.
+    await drill(notedIn(notes(), cluster.generation, turn.nowMs).newest ?? "latest");
+  }
+
+  /** Reports an unreadable base once per period instead of at every tick. */
+  async #takerOf(base: string, period: number): Promise<string> {
+    try {
+      return await this.#options.takerOf(base);
+    } catch (thrown) {
+      this.#settled.set("drill", period);
+      throw thrown;
+    }
+  }
+
+  async #prune(policy: RetentionName, turn: Turn): Promise<void> {
+    const { objects, cluster, self, notes, onPruned } = this.#options;
+    if (!(await this.#isMine(turn))) return;
+    const noted = notes().map(({ manifest }) => manifest);
+    onPruned(
+      await prune({
+        objects,
+        cluster: cluster.name,
+        policy,
+        noted,
+        by: self.slice(0, 8),
+        isDryRun: false,
+        force: false,
+      }),
+    );
+  }
+
+  async #isMine({ work, period, nowMs }: Turn): Promise<boolean> {
+    const { objects, cluster, self, others } = this.#options;
+    if (this.#settled.get(work) === period) return false;
+    // The first two members in turn suffice.
+    if (turnOf(self, [self, ...others()], cluster.name, { work, period }) > 1) return false;
+    if (nowMs < (this.#heldOffUntilMs.get(work) ?? 0)) return false;
+    this.#heldOffUntilMs.set(work, nowMs + HOLD_OFF_MS);
+    const isMine = await claimPeriod(objects, cluster.name, {
+      work,
+      period,
+      generation: cluster.generation,
+      by: self,
+      ttlMs: CLAIM_TTL_MS,
+    });
+    this.#heldOffUntilMs.delete(work);
+    this.#settled.set(work, period);
+    return isMine;
+  }
+}
+
+/** The newest base, unless it was already verified today. */
+export function baseToDrill(notes: readonly CheckpointNote[], nowMs: number): string | undefined {
+  const base = notes.find(({ level }) => level === "base")?.manifest;
+  const verified = notes.find(({ level }) => level === "verified");
+  if (base === undefined || partsOfId(base) === undefined) return undefined;
+  const isToday = verified !== undefined && Math.floor(verified.atMs / DAY_MS) === Math.floor(nowMs / DAY_MS);
+  return verified?.manifest === base && isToday ? undefined : base;
+}

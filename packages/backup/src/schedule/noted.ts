@@ -1,0 +1,29 @@
+/** What the members' notes say about the checkpoints of their generation. */
+import { isFutureDated, partsOfId } from "@patina/checkpoint";
+import type { CheckpointNote } from "@patina/database";
+
+export interface Noted {
+  /** The ids of the newest checkpoint and the newest base. */
+  readonly newest: string | undefined;
+  readonly base: string | undefined;
+  readonly verified: CheckpointNote | undefined;
+}
+
+/** Checkpoints that are dated in the future do not count. */
+export function notedIn(notes: readonly CheckpointNote[], generation: number, nowMs: number): Noted {
+  const own = notes.filter(({ manifest }) => {
+    const parts = partsOfId(manifest);
+    return parts?.generation === generation && !isFutureDated(parts.takenAtMs, nowMs);
+  });
+  const taken = own.flatMap(({ level, manifest }) => (level === "verified" ? [] : manifest));
+  return {
+    newest: taken.sort().at(-1),
+    base: own.find(({ level }) => level === "base")?.manifest,
+    verified: own.find(({ level }) => level === "verified"),
+  };
+}
+
+/** When the newest of these checkpoints was taken; 0 without any. */
+export function newestNotedMs(notes: readonly CheckpointNote[], generation: number, nowMs: number): number {
+  return partsOfId(notedIn(notes, generation, nowMs).newest ?? "")?.takenAtMs ?? 0;
+}

@@ -1,0 +1,46 @@
+/** An agent reports checkpoints that its store lacks, and goes on doing so while members take turns. */
+import { manifestKey, MemoryObjectStore } from "@patina/checkpoint";
+import type { CheckpointNote } from "@patina/database";
+import { beforeEach, expect, test } from "vitest";
+import { SeparateStore } from "./separate-store.js";
+
+const MINUTE_MS = 60_000;
+
+let objects: MemoryObjectStore;
+let notes: CheckpointNote[];
+let nowMs: number;
+let watch: SeparateStore;
+
+beforeEach(() => {
+  [objects, notes, nowMs] = [new MemoryObjectStore(), [], Date.UTC(2026, 0, 1)];
+  const cluster = { name: "iad", generation: 1 };
+  watch = new SeparateStore({ objects, cluster, notes: () => notes, others: () => 2, nowMs: () => nowMs });
+});
+
+/** A minute passes, a member takes a checkpoint, and the agent looks. Returns the checkpoint's id. */
+async function takeInto(store: "this store" | "another store"): Promise<string> {
+  nowMs += MINUTE_MS;
+  const id = `g000001-${new Date(nowMs).toISOString().replaceAll(/[-:]/g, "")}-d0-0123456789abcdef`;
+  notes = [{ level: "d0", manifest: id, atMs: nowMs }];
+  if (store === "this store") await objects.putIfAbsent(manifestKey("iad", id), new Uint8Array(1));
+  await watch.look();
+  return id;
+}
+
+test("the report lasts while only some members' checkpoints arrive", async () => {
+  await takeInto("this store");
+  expect(watch.fault).toBeUndefined();
+  for (let round = 0; round < 10; round++) {
+    const missing = await takeInto("another store");
+    await takeInto("this store");
+    expect(watch.fault).toContain(missing);
+  }
+});
+
+test("the report says when it ends, and ends then", async () => {
+  await takeInto("another store");
+  for (let minute = 1; minute <= 10; minute++) await takeInto("this store");
+  expect(watch.fault).toContain("clears after 10 minutes in which new checkpoints arrive");
+  await takeInto("this store");
+  expect(watch.fault).toBeUndefined();
+});

@@ -1,0 +1,309 @@
+/** Puts together an agent's checkpoint work: taking, test restores, repairs, pruning, the answers of its API, and the watch for a restore. */
+import type { AppError } from "@patina/base";
+import {
+  type Claimant,
+  DEFAULT_SCHEDULE,
+  guardWrites,
+  isFutureDated,
+  type Manifest,
+  type ObjectStore,
+  partsOfId,
+  type Proof,
+  type RetentionName,
+  readManifest,
+} from "@patina/checkpoint";
+import type { CheckpointNote, SqliteStore } from "@patina/database";
+import { everySecondsAlone, OneShotProcess, type Stop, systemNow } from "@patina/system";
+import type { Logger } from "@patina/telemetry";
+import type { RunningAgent } from "./running-agent.js";
+import { DeltaThread } from "./taking/delta-thread.js";
+import { CheckpointScheduler } from "./schedule/scheduler.js";
+import { watchDivergence } from "./taking/divergence.js";
+import { DueCheckpoints } from "./taking/due-checkpoints.js";
+import type { BaseRequest } from "./taking/base.js";
+import { Checkpoints } from "./checkpoints.js";
+import { LostWritesWatch } from "./lost-writes/lost-writes-watch.js";
+import { CheckpointMaintenance } from "./schedule/maintenance.js";
+import { Upkeep, type UpkeepOptions } from "./schedule/upkeep.js";
+import { DrillRunner } from "./drill/drill-runner.js";
+import { GenerationWatch } from "./restoring/generation-watch.js";
+import { SeparateStore } from "./separate-store.js";
+import { revokedNodesIn, ShutOutWatch } from "./shut-out-watch.js";
+import { CheckpointStatus } from "./status.js";
+import { StoreClock } from "./store-clock.js";
+import { StoreOwnership } from "./store-ownership.js";
+import { Taking } from "./taking/taking.js";
+
+/** What this agent found when it started. */
+export interface StoreAtStart {
+  /** The damage that made it copy from a member; undefined without any. */
+  readonly damageAtStart: string | undefined;
+  /** Why the store could not be read; undefined if it was. */
+  readonly whyUnread: string | undefined;
+}
+
+export interface CheckpointServiceOptions extends StoreAtStart {
+  readonly objects: ObjectStore;
+  /** Opens the same store again, as a new host would. */
+  readonly openAfresh: () => Promise<ObjectStore>;
+  readonly claimant: () => Claimant;
+  /** Bases and test restores run in processes of their own, which open the object store again with this. */
+  readonly location: { readonly store: string; readonly keyFile: string | undefined };
+  /** Undefined to delete no checkpoint. */
+  readonly retention: RetentionName | undefined;
+  /** When to check for due checkpoints, in cron's syntax; undefined to take checkpoints only on request. */
+  readonly schedule: string | undefined;
+  readonly store: SqliteStore;
+  readonly driver: RunningAgent;
+  readonly databasePath: string;
+  readonly nodeDir: string;
+  readonly nodeId: string;
+  readonly version: string;
+  readonly log: Logger;
+  readonly onFatal: (error: AppError) => void;
+}
+
+/** Shorter than the period of deltas, so that the watch sees the note of each one, and need not read its manifest. */
+const COMPARE_EVERY_SECONDS = 5;
+
+const FAILED = {
+  take: "cannot take a new full checkpoint in place of a damaged one",
+  drill: "cannot verify the newest checkpoint by a test restore",
+  prune: "cannot prune checkpoints",
+  check: "cannot check that the newest checkpoint can be restored",
+} as const;
+
+export class CheckpointService {
+  readonly checkpoints: Checkpoints;
+  readonly generations: GenerationWatch;
+  readonly status: CheckpointStatus;
+  readonly separateStore: SeparateStore;
+  readonly ownership: StoreOwnership;
+  readonly shutOut: ShutOutWatch;
+  readonly clock: StoreClock;
+  readonly upkeep: Upkeep;
+  readonly lostWrites: LostWritesWatch;
+  readonly #stopComparing: Stop;
+  readonly #drills: DrillRunner;
+  readonly #deltas: DeltaThread;
+  readonly #bases = new OneShotProcess<BaseRequest>(
+    new URL("./taking/base.worker.js", import.meta.url),
+    "taking a base",
+  );
+  readonly #due: DueCheckpoints;
+  readonly #scheduler: CheckpointScheduler | undefined;
+
+  constructor(options: CheckpointServiceOptions) {
+    const { schedule, store, driver, nodeId, log, location, nodeDir, databasePath: livePath } = options;
+    const cluster = store.cluster.name;
+    const onFailed = (err: unknown): void =>
+      log.debug({ err }, "cannot read or write the fleet's records in the checkpoint store");
+    this.ownership = new StoreOwnership({ ...options, cluster, onFailed });
+    const objects = guardWrites(options.objects, async () => this.ownership.permit());
+    this.#deltas = new DeltaThread(options.databasePath);
+    const deltas = this.#deltas;
+    const clock = (this.clock = new StoreClock(objects, () => systemNow().wallMs));
+    const taking = this.#openTaking({ ...options, objects }, clock);
+    const onTaken = async (manifest: Manifest): Promise<void> => {
+      await note(driver, store, manifest);
+      log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
+    };
+    const others = (): string[] => aliveIn(driver.members());
+    this.shutOut = new ShutOutWatch({ ...options, objects, onFailed, isAlone: () => others().length === 0 });
+    this.status = new CheckpointStatus({
+      store,
+      clock,
+      digestIn: async (id) => (await readManifest(objects, cluster, id)).digest,
+      onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
+    });
+    this.#drills = new DrillRunner({ cluster, nodeDir, nodeId, livePath }, location);
+    const drill = async (id: string): Promise<Proof> => this.upkeep.drill(id);
+    const notes = (): readonly CheckpointNote[] => store.checkpoints.list();
+    this.separateStore = new SeparateStore({
+      objects,
+      cluster: store.cluster,
+      notes,
+      others: () => others().length,
+      nowMs: () => clock.estimateMs(),
+    });
+    const takeBase = async (): Promise<Manifest> => {
+      const manifest = await taking.base();
+      await onTaken(manifest);
+      return manifest;
+    };
+    const parts = { objects, cluster, takeBase, deltas, drill, notes, status: this.status };
+    this.checkpoints = new Checkpoints({ ...parts, onFailed: this.#requestReporter(log) });
+    const work = { objects, cluster: store.cluster, self: nodeId, others, notes, onFailed: this.#reporter(log) };
+    this.upkeep = this.#openUpkeep({ ...work, takeBase }, options);
+    [this.lostWrites, this.#stopComparing] = this.#watchLostWrites({ ...options, objects }, others);
+    const maintenance = new CheckpointMaintenance({
+      ...work,
+      retention: options.retention,
+      drill,
+      takerOf: rememberLast(async (id) => (await readManifest(objects, cluster, id)).by.node),
+      onPruned: ({ marked, swept }) => log.info({ marked, swept }, "checkpoints pruned"),
+    });
+    this.generations = new GenerationWatch({
+      ...options,
+      objects,
+      cluster: store.cluster,
+      others: () => others().length,
+      standing: async () => this.ownership.ask(),
+      onSuperseded: options.onFatal,
+      onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
+    });
+    this.#due = new DueCheckpoints({ objects, store, taking, self: nodeId, others, clock, onTaken });
+    const maintain = async (): Promise<void> => maintenance.doWhatIsDue(clock);
+    this.#scheduler = schedule === undefined ? undefined : this.#start(schedule, options, maintain);
+  }
+
+  get #isEntitled(): boolean {
+    return this.shutOut.fault === undefined && this.ownership.fault === undefined;
+  }
+
+  /** It has a timer of its own, since it also runs without a schedule, and on a full disk. */
+  #watchLostWrites(options: CheckpointServiceOptions, others: () => string[]): [LostWritesWatch, Stop] {
+    const watch = new LostWritesWatch({
+      ...options,
+      clock: this.clock,
+      self: options.nodeId,
+      others,
+      takesTurns: options.schedule !== undefined,
+      hasSynced: () => options.driver.agent.hasSynced,
+      isEntitled: () => this.#isEntitled,
+      onFailed: (err) => options.log.warn({ err }, "cannot compare this agent's data with the newest checkpoints"),
+    });
+    void watch.doWhatIsDue();
+    return [watch, everySecondsAlone(COMPARE_EVERY_SECONDS, async () => watch.doWhatIsDue())];
+  }
+
+  #requestReporter(log: Logger): (work: "take" | "drill", err: unknown) => void {
+    return (work, err) => {
+      this.status.onFailed(work, err);
+      log.error({ err, work }, "a requested checkpoint or test restore failed");
+    };
+  }
+
+  #reporter(log: Logger): (work: keyof typeof FAILED, err: unknown) => void {
+    return (work, err) => {
+      this.status.onFailed(work, err);
+      log.error({ err }, FAILED[work]);
+    };
+  }
+
+  #openUpkeep(
+    work: Pick<UpkeepOptions, "objects" | "cluster" | "self" | "others" | "notes" | "onFailed" | "takeBase">,
+    options: CheckpointServiceOptions,
+  ): Upkeep {
+    const { openAfresh, damageAtStart, store, log } = options;
+    return new Upkeep({
+      ...work,
+      openAfresh,
+      damageAtStart,
+      revoked: () => revokedNodesIn(store),
+      isEntitled: () => this.#isEntitled,
+      drill: async (id) => this.#drill(id, options),
+      onRecords: (kept) =>
+        log.warn(kept, "records in the checkpoint store were missing or are damaged; copies replace them"),
+    });
+  }
+
+  #openTaking(options: CheckpointServiceOptions, clock: StoreClock): Taking {
+    const { driver, log, location, databasePath } = options;
+    return new Taking({
+      ...options,
+      authority: () => options.claimant().issuer,
+      deltas: this.#deltas,
+      divergence: watchDivergence(driver, clock),
+      takeBase: async (request) => {
+        await this.ownership.permit("afresh");
+        return this.status.watchBase(this.#bases.run({ ...request, ...location, databasePath }) as Promise<string>);
+      },
+      beforeTaking: async () => this.lostWrites.untilLooked(),
+      heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
+      onVanished: (checkpoint) => {
+        this.lostWrites.lookAnew();
+        log.error(
+          { checkpoint },
+          "a checkpoint is missing from the object store or damaged, so a new full one is taken. Look for others that are lost: ops/runbooks/lost-bucket.md",
+        );
+      },
+    });
+  }
+
+  async #drill(id: string, { driver, store, log }: CheckpointServiceOptions): Promise<Proof> {
+    await this.ownership.permit();
+    const proof = await this.#drills.run(id);
+    this.status.onDrilled(proof);
+    await noteVerified(driver, store, proof);
+    log.info(
+      { checkpoint: proof.checkpoint, tookMs: proof.tookMs, bytes: proof.bytes },
+      "checkpoint verified by a test restore",
+    );
+    return proof;
+  }
+
+  #start(
+    schedule: string,
+    { driver, store, log }: CheckpointServiceOptions,
+    maintain: () => Promise<void>,
+  ): CheckpointScheduler {
+    return new CheckpointScheduler(schedule, {
+      isReady: () => driver.agent.hasSynced && store.isComplete && !store.refusesWrites,
+      onTick: () => {
+        this.status.look();
+        this.separateStore.look().catch((err: unknown) => log.debug({ err }, "cannot look for the newest checkpoint"));
+      },
+      takeDelta: async () => this.#due.takeDelta(),
+      longWork: [async () => this.#due.takeBase(), maintain, async () => this.upkeep.doWhatIsDue(this.clock)],
+      onFailed: (err) => {
+        this.status.onFailed("take", err);
+        log.error({ err }, "cannot take a checkpoint");
+      },
+    });
+  }
+
+  async close(): Promise<void> {
+    this.generations.close();
+    this.ownership.close();
+    this.shutOut.close();
+    this.#stopComparing();
+    this.#due.close();
+    await this.#scheduler?.close();
+    await this.#drills.close();
+    await this.#bases.close();
+    await this.#deltas.close();
+  }
+}
+
+export function aliveIn(members: ReturnType<RunningAgent["members"]>): string[] {
+  return members.flatMap(({ nodeId: node, state }) => (state === "alive" ? [node] : []));
+}
+
+/** Tells all members of a new checkpoint. */
+async function note(driver: RunningAgent, store: SqliteStore, manifest: Manifest): Promise<void> {
+  const { id, level, takenAtMs: atMs } = manifest;
+  await write(driver, store, { level, manifest: id, atMs });
+}
+
+/** Tells all members that a base was restored, unless they know of a newer one. `atMs` is the object store's time. */
+async function noteVerified(driver: RunningAgent, store: SqliteStore, { base, atMs }: Proof): Promise<void> {
+  const before = store.checkpoints.list().find(({ level }) => level === "verified")?.manifest ?? "";
+  const isNews = base >= before || isFutureDated(partsOfId(before)?.takenAtMs ?? 0, atMs);
+  if (isNews) await write(driver, store, { level: "verified", manifest: base, atMs });
+}
+
+async function write(driver: RunningAgent, store: SqliteStore, noted: CheckpointNote): Promise<void> {
+  const row = store.checkpoints.note(noted);
+  const outcome = await driver.write({ kind: "rows", rows: [row] });
+  if (!outcome.ok) throw outcome.error;
+}
+
+/** Remembers the last answer, since a manifest never changes. */
+function rememberLast(look: (id: string) => Promise<string>): (id: string) => Promise<string> {
+  let last: { readonly id: string; readonly found: string } | undefined;
+  return async (id) => {
+    if (last?.id !== id) last = { id, found: await look(id) };
+    return last.found;
+  };
+}

@@ -1,0 +1,80 @@
+/** Learns from the store that this host was revoked or rotated out, and leaves a notice there for other revoked hosts. */
+import { AppError } from "@patina/base";
+import { authoritiesOf, type Claimant, hasNotice, type ObjectStore, postNotices, readSpare } from "@patina/checkpoint";
+import { HOST_REVOCATIONS, type SqliteStore, TOKENS } from "@patina/database";
+import { everySecondsAlone, type Stop } from "@patina/system";
+import { revokedHostsIn, revokedSince } from "./restoring/admission.js";
+
+export interface ShutOutWatchOptions {
+  readonly objects: ObjectStore;
+  readonly store: Pick<SqliteStore, "cluster" | "read" | "tableDigests">;
+  readonly nodeId: string;
+  readonly claimant: () => Claimant;
+  /** No other member answers. */
+  readonly isAlone: () => boolean;
+  readonly onFailed: (error: unknown) => void;
+}
+
+const LOOK_EVERY_SECONDS = 5;
+/** A host that is shut out loses its peers, so a lone agent asks the store more often. */
+const ASK_EVERY_LOOKS = { alone: 6, amongMembers: 720 } as const;
+
+export function revokedNodesIn(store: Pick<SqliteStore, "cluster" | "read">): string[] {
+  return [...revokedSince(revokedHostsIn(store.read(HOST_REVOCATIONS), store.cluster.name)).keys()];
+}
+
+export class ShutOutWatch {
+  readonly #options: ShutOutWatchOptions;
+  readonly close: Stop;
+  #looks = 0;
+  #fault: string | undefined;
+  /** The digest of the tokens when notices were last posted, and how many these were. */
+  #posted: { readonly digest: string | undefined; readonly count: number } = { digest: undefined, count: 0 };
+
+  constructor(options: ShutOutWatchOptions) {
+    this.#options = options;
+    const look = async (): Promise<void> => this.#look().catch(options.onFailed);
+    this.close = everySecondsAlone(LOOK_EVERY_SECONDS, look);
+    void look();
+  }
+
+  /** The fault in words; undefined without one. */
+  get fault(): string | undefined {
+    return this.#fault;
+  }
+
+  /** Agents that still have each other stay ready, so that one host with the wrong files cannot take a cluster out of service. */
+  get whyUnready(): AppError | undefined {
+    if (this.#fault === undefined || !this.#options.isAlone()) return undefined;
+    return new AppError("agent-unreachable", this.#fault, { hint: "See ops/guide/operate/revoke.md." });
+  }
+
+  async #look(): Promise<void> {
+    const isDue = this.#looks++ % ASK_EVERY_LOOKS[this.#options.isAlone() ? "alone" : "amongMembers"] === 0;
+    if (isDue || this.#fault !== undefined) this.#fault = await this.#ask();
+    if (this.#fault === undefined) await this.#post();
+  }
+
+  async #ask(): Promise<string | undefined> {
+    const { objects, store, nodeId, claimant } = this.#options;
+    const { issuer = "" } = claimant();
+    const spare = await readSpare(objects, store.cluster.name);
+    if (await hasNotice(objects, store.cluster.name, nodeId, spare))
+      return "this host is shut out: it was revoked, so members and restores refuse its writes. Stop its agent";
+    const endedMs = (await authoritiesOf(objects, store.cluster.name, spare)).ended.get(issuer);
+    if (endedMs === undefined) return undefined;
+    return `this host is shut out: its authority was replaced at ${new Date(endedMs).toISOString()}, so members and restores refuse its writes. Give it new files with \`patina fleet renew\`, or enrol it as a new host`;
+  }
+
+  async #post(): Promise<void> {
+    const { objects, store, nodeId } = this.#options;
+    const digest = store.tableDigests()[TOKENS.table];
+    if (digest === this.#posted.digest) return;
+    const { name } = store.cluster;
+    const nodes = revokedNodesIn(store);
+    // This host may have been revoked itself since it last asked.
+    if (nodes.length > this.#posted.count && !(await hasNotice(objects, name, nodeId)))
+      await postNotices(objects, name, nodes);
+    this.#posted = { digest, count: nodes.length };
+  }
+}

@@ -1,0 +1,67 @@
+/** Takes a base: copies the whole database and uploads it, slowly enough that concurrent writes stay fast. */
+import { closeSync, fdatasyncSync, openSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { AppError } from "@patina/base";
+import { type ObjectStore, packInCallingThread, takeCheckpoint } from "@patina/checkpoint";
+import { type ImageFacts, scrubImage, takeImage } from "@patina/database";
+import { factsOfCheckpoint, type Taker } from "./facts.js";
+import { Pace } from "./pace.js";
+
+export interface BaseRequest {
+  /** The store's URL from the configuration, since each process opens the object store itself. */
+  readonly store: string;
+  readonly keyFile: string | undefined;
+  readonly databasePath: string;
+  /** Where to put the temporary image. The file must not exist. */
+  readonly imagePath: string;
+  /** The disk space that the image may use. */
+  readonly roomBytes: number;
+  readonly taker: Taker;
+}
+
+/** Returns the checkpoint's id. Throws `not-ready` while the database is incomplete, and `store-failed` if it is damaged. */
+export async function takeBase(objects: ObjectStore, request: BaseRequest): Promise<string> {
+  const { databasePath, imagePath, taker } = request;
+  // A store that is down now costs no image, and one that has answered is waited for if it goes down later.
+  await objects.now();
+  const pace = new Pace(databasePath);
+  const image = await pacedImage(request, pace);
+  if (!image.isWhole) {
+    throw new AppError("not-ready", "this agent is still catching up: its data is incomplete", {
+      hint: "Take the checkpoint on another agent, or again in a moment.",
+    });
+  }
+  scrubImage(imagePath);
+  const facts = factsOfCheckpoint(image, taker, { level: "base", atMs: await objects.now() });
+  const { id } = await takeCheckpoint({
+    objects,
+    cluster: image.cluster,
+    path: imagePath,
+    facts: { ...facts, isScrubbed: true },
+    pack: async (plain) => {
+      const packed = await packInCallingThread(plain);
+      await delay(pace.restMs(plain.length));
+      return packed;
+    },
+  });
+  return id;
+}
+
+/**
+ * Flushes and rests after each slice. Otherwise the kernel would write everything to disk at once, and the agent's own writes
+ * would wait behind it.
+ */
+async function pacedImage({ databasePath, imagePath, roomBytes }: BaseRequest, pace: Pace): Promise<ImageFacts> {
+  const resting = new Int32Array(new SharedArrayBuffer(4));
+  let image: number | undefined;
+  const flushAndRest = (bytes: number): void => {
+    image ??= openSync(imagePath, "r");
+    fdatasyncSync(image);
+    Atomics.wait(resting, 0, 0, pace.restMs(bytes));
+  };
+  try {
+    return await takeImage(databasePath, imagePath, flushAndRest, roomBytes);
+  } finally {
+    if (image !== undefined) closeSync(image);
+  }
+}

@@ -1,0 +1,16 @@
+/** Reads deltas for checkpoints in a thread with low priority. */
+import { workerData } from "node:worker_threads";
+import { parseHoldings } from "@patina/base";
+import { countBeyond, takeDelta } from "@patina/database";
+import { answer, lowerThreadPriority } from "@patina/system";
+import type { DeltaRequest } from "./protocol.js";
+
+const { path } = workerData as { path: string };
+
+function perform(request: DeltaRequest): unknown {
+  const since = parseHoldings(request.since);
+  return request.kind === "take-delta" ? takeDelta(path, since, request.deltaPath) : countBeyond(path, since);
+}
+
+lowerThreadPriority();
+answer(perform);

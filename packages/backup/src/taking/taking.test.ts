@@ -1,0 +1,131 @@
+/** What is taken when the due delta is impossible, and how files of a killed process are cleaned up. */
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { RowWrite } from "@patina/base";
+import { type Level, type Manifest, MemoryObjectStore, readChain } from "@patina/checkpoint";
+import { SqliteStore } from "@patina/database";
+import { expect, onTestFinished, test } from "vitest";
+import type * as Built from "./delta-thread.js";
+import { takeBase } from "./base.js";
+import { Divergence } from "./divergence.js";
+import { removeUntaken, Taking } from "./taking.js";
+
+/** The built file, since it starts a thread from a built file. */
+const built = new URL("../../dist/taking/delta-thread.js", import.meta.url).href;
+const { DeltaThread } = (await import(built)) as typeof Built;
+
+test("an interrupted image is deleted with its journal, and the database is untouched", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "patina-taking-"));
+  const kept = ["state.db", "state.db-wal"];
+  const left = ["checkpoint-image.db", "checkpoint-image.db-journal", "checkpoint-image.db-wal", "checkpoint-delta"];
+  for (const name of [...kept, ...left]) writeFileSync(join(dir, name), "x");
+  await removeUntaken(dir);
+  expect(readdirSync(dir).sort()).toEqual(kept);
+  rmSync(dir, { recursive: true });
+});
+
+/** An agent with one table and a clock that each checkpoint moves on. */
+function openAgent() {
+  const nodeDir = mkdtempSync(join(tmpdir(), "patina-taking-"));
+  const databasePath = join(nodeDir, "state.db");
+  const nodeId = "1".repeat(32);
+  let nowMs = Date.UTC(2026, 11, 20, 3);
+  const objects = new MemoryObjectStore("taking", () => nowMs);
+  const store = new SqliteStore({
+    path: databasePath,
+    cluster: { name: "iad", generation: 1 },
+    node: nodeId,
+    newDbId: () => "2".repeat(16),
+    schemaSql: "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);",
+  });
+  const write = (row: RowWrite): void => void store.commit([{ kind: "rows", rows: [row] }], nowMs);
+  const note = ({ id, level, takenAtMs: atMs }: Manifest): void =>
+    write(store.checkpoints.note({ level, manifest: id, atMs }));
+  const deltas = new DeltaThread(databasePath);
+  const options = { objects, store, deltas, nodeDir, nodeId, version: "0", heartbeatMs: 300_000 };
+  const taking = new Taking({
+    ...options,
+    takeBase: async (request) => takeBase(objects, { ...request, databasePath, store: "", keyFile: undefined }),
+    divergence: new Divergence(() => nowMs),
+    onVanished: (id) => expect.unreachable(id),
+  });
+  onTestFinished(async () => {
+    await deltas.close();
+    store.close();
+    rmSync(nodeDir, { recursive: true });
+  });
+  return {
+    write,
+    note,
+    /** Members do not know of it until `note`. */
+    base: async (): Promise<Manifest> => {
+      nowMs += 10_000;
+      return taking.base();
+    },
+    /** Returns the level that was taken. */
+    delta: async (level: Level): Promise<string> => {
+      nowMs += 10_000;
+      const taken = await taking.delta(level);
+      if (typeof taken === "string") return taken;
+      note(taken);
+      return taken.level;
+    },
+    forgetDeletions: (): void => {
+      const all = new Map([[store.origin, store.holdings().get(store.origin)?.head ?? 0]]);
+      store.deletions.noteStable(all, store.highWater() + 1n, store.highWater() + 1n);
+      while (store.maintain(100));
+    },
+    latestBase: async (): Promise<string | undefined> => (await readChain(objects, "iad", "latest"))[0]?.id,
+  };
+}
+
+test("after forgotten deletions, a five-minute delta becomes a short one and an hourly delta a base", async () => {
+  const { write, note, base, delta, forgetDeletions } = openAgent();
+  for (const id of ["a", "b"]) write({ table: "t", values: { id } });
+  note(await base());
+  write({ table: "t", values: { id: "a" }, deleted: true });
+  expect(await delta("d0")).toBe("d0");
+  forgetDeletions();
+  write({ table: "t", values: { id: "c" } });
+  expect([await delta("d1"), await delta("d2")]).toEqual(["d0", "base"]);
+});
+
+test.each<Level>(["d0", "d1", "d2"])(
+  "deltas follow a new base although a %s was taken during its upload",
+  async (level) => {
+    const { write, note, base, delta, latestBase } = openAgent();
+    const old = await base();
+    note(old);
+    const uploading = await base();
+    for (const [id, each] of [
+      ["a", level],
+      ["b", "d0"],
+    ] as const) {
+      write({ table: "t", values: { id } });
+      await delta(each);
+    }
+    note(uploading);
+    expect(await latestBase()).toBe(old.id);
+    expect(await delta("d0")).toBe("d2");
+    expect(await latestBase()).toBe(uploading.id);
+    for (const [n, each] of (["d0", "d0", "d1", "d0", "d2"] as const).entries()) {
+      write({ table: "t", values: { id: `later-${n}` } });
+      expect([await delta(each), await latestBase()]).toEqual([each, uploading.id]);
+    }
+  },
+);
+
+test("deltas go on after the old base if deletions were forgotten during the upload of the new one", async () => {
+  const { write, note, base, delta, forgetDeletions, latestBase } = openAgent();
+  write({ table: "t", values: { id: "a" } });
+  const old = await base();
+  note(old);
+  const uploading = await base();
+  write({ table: "t", values: { id: "a" }, deleted: true });
+  await delta("d0");
+  forgetDeletions();
+  note(uploading);
+  write({ table: "t", values: { id: "b" } });
+  expect([await delta("d0"), await latestBase()]).toEqual(["d0", old.id]);
+});

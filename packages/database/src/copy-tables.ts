@@ -1,0 +1,165 @@
+/**
+ * Copies a cluster's applied schema and its users' rows into a new database, with plain queries, so that the source may be a running
+ * agent of any release. Hidden and unknown data is copied too. Rows and deletions keep their stamps, so copies of several agents merge
+ * as the agents' own databases would.
+ */
+import { AppError, type Hlc, originId, type SqlValue } from "@patina/base";
+import { Database } from "@patina/sqlite";
+import { NO_DB } from "./adopt-image.js";
+import { openImage } from "./edit-image.js";
+import { encodeBody, encodeKey, encodeState, type RowChange } from "./rows/row-codec.js";
+import { UnknownColumns } from "./rows/unknown-columns.js";
+import { isReserved } from "./sql/reserved.js";
+import { quoteName } from "./sql/tokens.js";
+import type { SqliteStore } from "./replicated-database.js";
+import { tablesOf } from "./tables/hidden.js";
+import { CLOCK_COLUMNS, createEngineTables, type Table } from "./tables/layout.js";
+import { parseSchema } from "./tables/schema.js";
+import { SCHEMAS_TABLE_NAME } from "./tables/schema-history.js";
+
+const ROWS_PER_QUERY = 2000;
+/** With one more row, a change stays below the limit of a transaction. */
+const CHANGE_BYTES = 1 << 20;
+const ERASED_AT_ONCE = 5000;
+
+/** Runs `SELECT columns FROM from`, and returns exact values, with integers as bigints. */
+export type Select = (columns: readonly string[], from: string, params: readonly SqlValue[]) => Promise<SqlValue[][]>;
+
+export interface TableCopy {
+  readonly select: Select;
+  /** Tables whose rows are left out. */
+  readonly except: readonly string[];
+  /** A new id for each copy, which no agent has. */
+  readonly node: string;
+}
+
+export function selectIn(path: string): Select {
+  return async (columns, from, params) => {
+    const db = new Database(path, { fileMustExist: true });
+    try {
+      const query = db.prepare(`SELECT ${columns.join()} FROM ${from}`);
+      return query
+        .raw()
+        .safeIntegers(true)
+        .all(...params) as SqlValue[][];
+    } finally {
+      db.close();
+    }
+  };
+}
+
+/** The text of the schema that the source uses. */
+export async function schemaAt(select: Select): Promise<string> {
+  const [row] = await select(["value"], "_patina_meta WHERE key = 'schema'", []);
+  return String(row?.[0] ?? "");
+}
+
+/** Throws what `select` throws, and `schema-invalid` for rows that the latest schema does not allow. */
+export async function copyTables(path: string, copy: TableCopy): Promise<void> {
+  const store = openImage(path);
+  const layout = new Database(":memory:");
+  try {
+    const origin = originId(copy.node, NO_DB);
+    let version = 0;
+    for await (const page of pagesOf(copy, layout))
+      for (const rows of inChanges(page)) applyRows(store, { origin, version: ++version }, rows);
+    while (store.schemas.isErasing) store.maintain(ERASED_AT_ONCE);
+    store.makeDurable();
+  } finally {
+    layout.close();
+    store.close();
+  }
+}
+
+/** Deletions come last, so that a row which is deleted during the copy stays deleted. */
+async function* pagesOf({ select, except }: TableCopy, layout: Database): AsyncGenerator<RowChange[]> {
+  const isWanted = (table: string): boolean => !isReserved(table) && !except.includes(table);
+  await copyLayout(select, layout);
+  const unknown = new UnknownColumns(layout);
+  for (const table of tablesOf(layout, parseSchema(await schemaAt(select)))) {
+    const isOfSchemas = table.name === SCHEMAS_TABLE_NAME;
+    if (!isOfSchemas && !isWanted(table.name)) continue;
+    const columns = [...CLOCK_COLUMNS.slice(0, 2), ...table.values.map(({ column }) => quoteName(column))];
+    const source = { from: quoteName(table.rowsTable), key: table.key.map(quoteName), columns };
+    for await (const page of pages(select, source)) {
+      const rows = page.map((values) => rowOf(table, values, layout, unknown));
+      // Schema versions are adopted one by one, so that what a version has hidden is hidden here too, and can be dropped.
+      yield* isOfSchemas ? rows.map((row) => [row]) : [rows];
+    }
+  }
+  const where = `tbl NOT IN (${except.map((name) => `'${name}'`).join()})`;
+  for (const [from, state] of [
+    ["_patina_aside", "state"],
+    ["_patina_tombstones", "NULL"],
+  ] as const) {
+    for await (const page of pages(select, { from, key: ["tbl", "key"], columns: ["epoch", "hlc", state], where }))
+      yield page.map(encodedRowOf).filter(({ table }) => isWanted(table));
+  }
+}
+
+/** What a row's state needs besides its table: the definitions of hidden names, and the values of unknown columns. */
+async function copyLayout(select: Select, layout: Database): Promise<void> {
+  createEngineTables(layout);
+  for (const [from, key, column] of [
+    ["_patina_hidden", "name", "definition"],
+    ["_patina_extras", "key", "state"],
+  ] as const) {
+    const insert = layout.prepare(`INSERT INTO ${from} VALUES (?, ?, ?)`);
+    for await (const page of pages(select, { from, key: ["tbl", key], columns: [column] }))
+      for (const row of page) insert.run(row);
+  }
+}
+
+interface Source {
+  readonly from: string;
+  readonly key: readonly string[];
+  readonly columns: readonly string[];
+  readonly where?: string;
+}
+
+/** Each row has the key, and then the columns. */
+async function* pages(select: Select, { from, key, columns, where = "1" }: Source): AsyncGenerator<SqlValue[][]> {
+  let after: SqlValue[] | undefined = [];
+  while (after !== undefined) {
+    const range = after.length === 0 ? "1" : `(${key.join()}) > (${key.map(() => "?").join()})`;
+    const rest = `${from} WHERE ${where} AND ${range} ORDER BY ${key.join()} LIMIT ${ROWS_PER_QUERY}`;
+    const rows = await select([...key, ...columns], rest, after);
+    yield rows;
+    after = rows[ROWS_PER_QUERY - 1]?.slice(0, key.length);
+  }
+}
+
+function rowOf(table: Table, values: readonly SqlValue[], layout: Database, unknown: UnknownColumns): RowChange {
+  const key = encodeKey(values.slice(0, table.key.length));
+  const [epoch, hlc, ...own] = values.slice(table.key.length);
+  const state = encodeState(table, own, unknown.read(layout, table.name, key));
+  return { table: table.name, key, epoch: Number(epoch), hlc: hlc as Hlc, state };
+}
+
+function encodedRowOf([table, key, epoch, hlc, state]: readonly SqlValue[]): RowChange {
+  const stamp = { epoch: Number(epoch), hlc: hlc as Hlc };
+  return { table: String(table), key: key as Uint8Array, ...stamp, state: (state as Uint8Array | null) ?? undefined };
+}
+
+function inChanges(page: readonly RowChange[]): RowChange[][] {
+  const changes: RowChange[][] = [];
+  let bytes = Infinity;
+  for (const row of page) {
+    if (bytes >= CHANGE_BYTES) {
+      changes.push([]);
+      bytes = 0;
+    }
+    changes.at(-1)?.push(row);
+    bytes += row.table.length + row.key.length + (row.state?.length ?? 0);
+  }
+  return changes;
+}
+
+function applyRows(store: SqliteStore, id: { origin: string; version: number }, rows: readonly RowChange[]): void {
+  const hlc = rows.reduce((latest, row) => (row.hlc > latest ? row.hlc : latest), 0n);
+  const [refused] = store.apply([{ ...id, hlc, body: encodeBody(rows, hlc) }]).quarantined;
+  if (refused === undefined) return;
+  throw new AppError("schema-invalid", `the latest schema refuses rows of ${rows[0]?.table ?? ""}: ${refused.reason}`, {
+    hint: "Nothing was changed. Correct those rows, or apply a schema that allows them.",
+  });
+}

@@ -1,0 +1,103 @@
+/**
+ * Replicated tables on better-sqlite3: one SQLite file that all members keep equal. This package owns the file's format, and the
+ * rule that merges two states of a row. It must not talk to peers or decide when to replicate, and callers pass it the time.
+ *
+ *   replicated-database.ts   the store as agents and drivers use it; engine.ts connects the parts for one schema
+ *   tables/           the schema: parsing, versions, changes, hidden tables, the engine's own tables
+ *   migration/        adopting a new schema, moving data to its place, erasing dropped data
+ *   rows/             reading, writing and encoding rows; rows of unknown tables, values of unknown columns
+ *   write/            local writes: whole objects, users' SQL, hand-overs
+ *   apply/            remote changes: merging rows, retrying quarantined changes
+ *   owners/           which worker owns a row, and what happens when two write it
+ *   log/              held versions, the change log, the digest, snapshots, tombstones, the quarantine
+ *   check/            comparing rows with their digest and with other copies
+ *   files/            images, deltas, salvage
+ *   sqlite/           connections, transactions, limits, errors
+ *   sql/              which of users' SQL is accepted
+ *   proof/, testing/  model-based tests, crashes and faults
+ */
+export { type Bucket, type BucketRow, readBucket } from "./check/bucket.js";
+export type { Repaired } from "./repair.js";
+export { compareSample, type Sample } from "./check/sample.js";
+export { adoptImage, type AdoptImage } from "./adopt-image.js";
+export {
+  copyTokens,
+  createImage,
+  deletionsBeatenIn,
+  describeImage,
+  hasAppliedSchema,
+  mergeOrigins,
+  mergeImages,
+  prepareSuccession,
+  queryImage,
+  restampImage,
+  revokedIn,
+  keepDroppedRows,
+  revokeIn,
+  type Succession,
+  trySchema,
+} from "./edit-image.js";
+export { copyTables, schemaAt, type Select, selectIn } from "./copy-tables.js";
+export type { CheckpointNote, CheckpointNotes } from "./tables/checkpoint-notes.js";
+export { DEFAULT_DELTA_LIMITS, type Delta, type DeltaLimits, readDelta, takeDelta } from "./files/delta.js";
+export { becomeImage, type ImageFacts, leastImageBytes, scrubImage, takeImage } from "./files/image.js";
+export { countBeyond, salvage, type SalvagedRow } from "./files/salvage.js";
+export { generationIn } from "./files/identity.js";
+export { type FleetMark, fleetMarkIn, markFleet } from "./files/fleet-mark.js";
+export { Digest } from "./log/digest.js";
+export type { Extract } from "./log/extract.js";
+export { defaultStoreLimits, type StoreLimits } from "./sqlite/limits.js";
+export { type Members, MEMBERS_TABLE_NAME } from "./tables/members.js";
+export type { StoredObject } from "./write/object.js";
+export type { QuarantineCursor, QuarantinedChange } from "./log/quarantine.js";
+export { decodeKey, encodeBody, encodeKey, encodeState, NO_TABLE, rowHash } from "./rows/row-codec.js";
+export { type Column, parseSchema, type Schema, type TableSchema } from "./tables/schema.js";
+export { scrub, type ScrubFinding } from "./check/scrub.js";
+export { assertReadStatement } from "./sql/read-statement.js";
+export { isWord, nameOf, quoteName, type Token, tokenize } from "./sql/tokens.js";
+export { SCHEMAS_TABLE_NAME, type SchemaVersion } from "./tables/schema-history.js";
+export { isSameValue } from "./tables/affinity.js";
+export { rowsTable } from "./tables/layout.js";
+export { ownerName } from "./rows/rows.js";
+export type { Rescue } from "./workers/dropped-rows.js";
+export { deletionOf, type WorkerRow } from "./workers/worker-rows.js";
+export { WORKERS_TABLE_NAME } from "./tables/workers.js";
+export { ORDERS } from "./tables/orders.js";
+export {
+  EVENT_ROWS,
+  eventEndRow,
+  EVENTS_MAX,
+  eventRow,
+  type EventFilter,
+  type EventStart,
+  eventStartRow,
+  readEvent,
+  readEvents,
+  type StoredEvent,
+  surplusEvents,
+} from "./tables/events.js";
+export { outageDeletion, type OutageKind, outageRow, readOutages } from "./tables/outages.js";
+export { TOKENS } from "./tables/tokens.js";
+export {
+  HOST_REVOCATIONS,
+  readRecord,
+  readRecords,
+  recordDeletion,
+  recordRow,
+  recordsById,
+} from "./tables/access-rows.js";
+export { ACCESS_RECORDS, type DetailsOf } from "./records/access-records.js";
+export { ORDER_RECORDS, TIME_MS_MAX } from "./records/cluster-records.js";
+export { recordKindOf } from "./records/registry.js";
+export { compareFiles, differenceText } from "./tables/schema-files.js";
+export type { SchemaPlan } from "./tables/schema-plan.js";
+export { SqliteStore } from "./replicated-database.js";
+export type { StoreOptions } from "./database-options.js";
+export { isFatal, sqlError } from "./sqlite/sqlite-error.js";
+export { planChange, type PlannedSchema, type SchemaChange } from "./migration/trial.js";
+export { schemaLimits } from "./tables/schema-limits.js";
+export { assignmentsOf } from "./sql/assignments.js";
+export { numberParameters } from "./sql/parameters.js";
+export { type ColumnKind, kindOf } from "./tables/column-kind.js";
+export { columnValue, type TypedColumn } from "./tables/column-value.js";
+export { type Rehearsed, Rehearsals } from "./write/rehearsals.js";

@@ -1,0 +1,440 @@
+/**
+ * The store: a cluster's tables in one SQLite file, with everything that replicates them. Calls are synchronous, and
+ * results are committed. The caller passes the time to each call and the node's identity to the constructor.
+ *
+ * Two connections, never used at the same time: `sql` runs users' SQL under capture triggers; `plain` writes whole
+ * objects and merges remote changes, without triggers. Local writes sync the write-ahead log, so acknowledged writes
+ * survive a power loss. Remote changes may be lost with the power, but then their holdings are lost too, and
+ * anti-entropy fetches them again.
+ */
+import { existsSync } from "node:fs";
+import {
+  type ApplyOutcome,
+  type Change,
+  type ChangedRow,
+  type ClusterId,
+  type DbId,
+  type EmptyVersions,
+  type Heads,
+  type HeldVersions,
+  type Hlc,
+  HlcClock,
+  holds,
+  type Holdings,
+  type Lookups,
+  type OriginId,
+  originId,
+  originNode,
+  type Ownership,
+  type Ranges,
+  type SqlValue,
+  type Statement,
+  type Write,
+  type WriteOutcome,
+} from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import { Apps } from "./rows/apps.js";
+import { UnknownRows } from "./rows/unknown-rows.js";
+import { GenerationFence } from "./log/generation-fence.js";
+import { CheckpointNotes } from "./tables/checkpoint-notes.js";
+import { Merges } from "./merge/merges.js";
+import { Deletions } from "./deletions.js";
+import { Digest } from "./log/digest.js";
+import { Engine, type StoreContext } from "./engine.js";
+import type { Extract } from "./log/extract.js";
+import { UnknownColumns } from "./rows/unknown-columns.js";
+import { adoptDbId, checkCluster, nameDatabase } from "./files/identity.js";
+import { OWN_TABLES } from "./files/image.js";
+import { countSync, createEngineTables, readMeta } from "./tables/layout.js";
+import { defaultStoreLimits } from "./sqlite/limits.js";
+import { Members, MEMBERS_TABLE } from "./tables/members.js";
+import { MoveNotes, MOVES_TABLE } from "./tables/moves.js";
+import { ORDERS, WorkerOrders } from "./tables/orders.js";
+import { Registrars } from "./tables/registrars.js";
+import { Workers, WORKERS_TABLE_NAME } from "./tables/workers.js";
+import { Chains } from "./log/kept-links.js";
+import { ActiveSchema } from "./active-schema.js";
+import { Adoption } from "./migration/adoption.js";
+import { readObject, type StoredObject, tableNamed, tableUnknown } from "./write/object.js";
+import { cannotOpen, openBoth } from "./sqlite/open-database.js";
+import { Lineage } from "./log/lineage.js";
+import { Origins } from "./log/origins.js";
+import { Owners, ownershipIn } from "./owners/ownership.js";
+import { Quarantine, type QuarantineCursor, type QuarantinedChange } from "./log/quarantine.js";
+import { RecentChanges } from "./log/recent-changes.js";
+import { Repairs } from "./repair.js";
+import { parseSchema, type Schema } from "./tables/schema.js";
+import { assertUsable } from "./tables/schema-plan.js";
+import { readDrops, SCHEMAS_TABLE } from "./tables/schema-history.js";
+import { Schemas } from "./migration/schemas.js";
+import type { SnapshotPiece } from "./log/snapshot.js";
+import type { StoreOptions } from "./database-options.js";
+import { totalChanges } from "./sqlite/transactions.js";
+import { WriteGuard } from "./sqlite/write-guard.js";
+import { DroppedRows } from "./workers/dropped-rows.js";
+import { WorkerRows } from "./workers/worker-rows.js";
+
+export class SqliteStore {
+  readonly cluster: ClusterId;
+  readonly #sql: Database;
+  readonly #plain: Database;
+  readonly #context: StoreContext;
+  readonly #newDbId: () => DbId;
+  readonly #guard: WriteGuard;
+  readonly #recent: RecentChanges;
+  readonly members: Members;
+  /** The owners of rows, and recorded conflicts between them. */
+  readonly owners: Owners;
+  readonly schemas: Schemas;
+  readonly merges: Merges;
+  /** Which deletions this member remembers and which it has forgotten. */
+  readonly deletions: Deletions;
+  readonly repairs: Repairs;
+  readonly apps: Apps;
+  readonly chains: Chains;
+  readonly lineage: Lineage;
+  readonly checkpoints: CheckpointNotes;
+  readonly workers: Workers;
+  readonly orders: WorkerOrders;
+  readonly workerRows: WorkerRows;
+  readonly droppedRows: DroppedRows;
+  readonly registrars: Registrars;
+  /** Machines that moved to or from another region. */
+  readonly moves: MoveNotes;
+  readonly #active: ActiveSchema;
+  /** Calls of `maintain` so far. */
+  #turn = 0;
+  #flushedMark: number | undefined;
+
+  /**
+   * Opens or creates the file. Throws `data-dir-foreign` for another cluster's file, `schema-invalid` for a new file
+   * with an invalid schema, and `store-failed` if SQLite cannot open it.
+   */
+  constructor(options: StoreOptions) {
+    const limits = options.limits ?? defaultStoreLimits;
+    const { schemaSql } = options;
+    const readFiles = (): Schema => parseSchema(typeof schemaSql === "string" ? schemaSql : schemaSql());
+    if (!existsSync(options.path)) assertUsable(readFiles()); // An empty file would keep the next start from restoring.
+    const [sql, plain] = openBoth(options.path, limits, options.walAutocheckpointPages ?? 1000);
+    this.#sql = sql;
+    this.#plain = plain;
+    this.#guard = new WriteGuard(options.path, limits.walBytesMax);
+    this.#recent = new RecentChanges(limits.recentBytesMax);
+    try {
+      createEngineTables(sql);
+      this.cluster = { name: options.cluster.name, generation: checkCluster(sql, options.cluster, options.path) };
+      const unknownData = { columns: new UnknownColumns(sql), rows: new UnknownRows(sql) };
+      const before = readMeta(sql, "schema");
+      const adoption = new Adoption(sql, unknownData);
+      const schema = adoption.open(readFiles);
+      const db = adoptDbId(sql, options.node, options.newDbId);
+      this.#newDbId = options.newDbId;
+      const self = originId(options.node, db);
+      this.members = new Members(plain, { node: options.node, db });
+      this.checkpoints = new CheckpointNotes(plain);
+      this.workers = new Workers(plain);
+      this.orders = new WorkerOrders(plain);
+      this.registrars = new Registrars(plain);
+      this.moves = new MoveNotes(plain);
+      const sync = { isDurable: false };
+      const origins = new Origins(sql);
+      const fence = new GenerationFence(sql, origins);
+      const clock = new HlcClock(origins.highWater());
+      clock.observe(fence.floor);
+      const quarantine = new Quarantine(plain, origins);
+      const digest = new Digest(sql);
+      const { worker = options.node, onRow = () => undefined } = options;
+      this.owners = new Owners(plain, { node: options.node, worker }, origins, limits.conflictsKeptMax);
+      const needsStamp: StoreContext["needsStamp"] = (...row) => this.workerRows.isOfNamesake(...row);
+      const data = { unknownData, origins, fence, quarantine, digest, needsStamp };
+      const parts = { sql, plain, ...data, clock, sync, owners: this.owners, moves: this.moves, limits, onRow, self };
+      const context = { ...parts, guard: this.#guard, engine: new Engine(schema, readDrops(sql), parts) };
+      this.#context = context;
+      this.#active = new ActiveSchema(context, adoption);
+      this.schemas = new Schemas({ db: plain, author: options.node, adoption, context });
+      this.apps = new Apps(context, (text, params) => this.read(text, params));
+      this.repairs = new Repairs(context, (rows) => this.#onSystemRows(rows));
+      this.deletions = new Deletions(context);
+      this.workerRows = new WorkerRows(context, this.workers, this.orders);
+      this.droppedRows = new DroppedRows(context, this.workerRows, this.workers);
+      this.chains = new Chains(context);
+      this.lineage = new Lineage(plain, this.#guard, options.place);
+      this.merges = new Merges(context, this.deletions.collector, (rows) => this.#onSystemRows(rows));
+      if (before !== schema.sql) this.#active.retryAll();
+    } catch (thrown) {
+      this.close();
+      throw cannotOpen(options.path, thrown);
+    }
+  }
+
+  get #engine(): Engine {
+    return this.#context.engine;
+  }
+
+  /** The origin of local writes: this node with this database. */
+  get origin(): OriginId {
+    return this.#context.self;
+  }
+
+  get disk(): Pick<WriteGuard, "trouble" | "failure" | "isOfDisk" | "giveUp"> {
+    return this.#guard;
+  }
+
+  get refusesWrites(): boolean {
+    return this.#guard.failure !== undefined;
+  }
+
+  /** Tries writes again after a full disk. The engine is made anew, since its sweeps have noted progress that was undone. */
+  resume(): void {
+    if (this.#guard.resume()) this.#active.rebuild();
+  }
+
+  /**
+   * Moves the write-ahead log into the file. After a failed sync, pages of the log may exist only in the kernel's cache, and a loss
+   * of power would take all later commits with them. Throws like `commit`.
+   */
+  emptyLog(): void {
+    this.#guard.write(() => this.#plain.pragma("wal_checkpoint(TRUNCATE)"));
+  }
+
+  /** Goes on under a new database id. The old id's versions stay, like another writer's. Throws like `commit`. */
+  renew(): void {
+    const [node, id] = [originNode(this.origin), this.#newDbId()];
+    const rename = (db: Database): void => {
+      nameDatabase(db, node, id);
+      this.lineage.notePlace(db);
+    };
+    this.#guard.write(() => this.#engine.transactions.run("FULL", rename));
+    this.#context.self = originId(node, id);
+    this.members.rename(id);
+    this.#active.rebuild();
+  }
+
+  /**
+   * Commits local writes in one durable transaction, with an outcome for each. Throws `store-busy` if none was kept and
+   * a retry may help, and `store-failed` if the file takes no more writes: then every later call throws the same. Unless the
+   * disk was full, only reopening the file shows whether these writes were kept.
+   */
+  commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
+    const outcomes = this.#guard.write(() => this.#engine.writer.commit(this.schemas.withRecords(writes), wallMs));
+    for (const outcome of outcomes) {
+      if (!outcome.ok || outcome.change === undefined) continue;
+      this.#recent.add(outcome.change);
+      this.#onSystemRows(outcome.rows);
+    }
+    return outcomes;
+  }
+
+  /** Whether a commit with `isLate` can count the cost of these statements. Without `isLate` it runs any, and nothing could stop them. */
+  isCountable(statements: readonly Statement[]): boolean {
+    return this.#engine.cheap.includes(statements);
+  }
+
+  /** Merges changes of other origins, and marks them as held in the same transaction. Throws like `commit`. */
+  apply(
+    changes: readonly Change[],
+    empties: readonly EmptyVersions[] = [],
+    dependencies: Heads = new Map(),
+  ): ApplyOutcome {
+    const { origins } = this.#context;
+    const fresh = changes.filter(({ origin, version }) => !holds(origins.holding(origin), version));
+    const outcome = this.#guard.write(() => this.#engine.applier.apply(changes, empties, dependencies));
+    this.#recent.addApplied(fresh, outcome);
+    return this.#complete(outcome);
+  }
+
+  /** Merges a piece of a peer's snapshot and marks nothing as held. Throws like `commit`. */
+  join(changes: readonly Change[], dependencies: Heads): ApplyOutcome {
+    const outcome = this.#guard.write(() => this.#engine.applier.join(changes, dependencies));
+    return this.#complete(outcome);
+  }
+
+  /** About `bytesMax` of all rows, from cursor `after` on. Throws `store-failed`. */
+  snapshot(after: Uint8Array | undefined, bytesMax: number): SnapshotPiece {
+    return this.#guard.read(() => this.#engine.snapshot.piece(after, bytesMax));
+  }
+
+  /** Makes held versions survive a power loss. Call it before telling peers what is held. Throws like `commit`. */
+  makeDurable(): void {
+    const { sync, plain } = this.#context;
+    if (sync.isDurable) return;
+    this.#guard.write(() => {
+      if (this.#flushedMark === this.writeMark) sync.isDurable = true;
+      else this.#engine.transactions.run("FULL", () => countSync(plain));
+    });
+  }
+
+  /** Changes with every write to the file. */
+  get writeMark(): number {
+    return totalChanges(this.#plain) + totalChanges(this.#sql);
+  }
+
+  /** Another thread has synced the write-ahead log, and began at this `writeMark`. Until the next write, `makeDurable` waits for no disk. */
+  noteFlushed(mark: number): void {
+    this.#flushedMark = mark;
+  }
+
+  get isDurable(): boolean {
+    return this.#context.sync.isDurable;
+  }
+
+  get held(): HeldVersions {
+    return this.#context.origins.held;
+  }
+
+  holdings(): Holdings {
+    return this.#context.origins.holdings();
+  }
+
+  /**
+   * The held versions among `wanted`, oldest first, about `bytesMax` of them, or fewer if `lookups` run out. Throws `store-failed` if they cannot be
+   * read.
+   */
+  extract(origin: OriginId, wanted: Ranges, bytesMax: number, lookups?: Lookups): Extract {
+    const recent = (version: number): Change | undefined => this.#recent.get(origin, version);
+    const { extractor, transactions } = this.#engine;
+    return this.#guard.read(() =>
+      transactions.read(() => extractor.extract(origin, wanted, bytesMax, recent, lookups)),
+    );
+  }
+
+  /**
+   * The digest of the cluster's data, 64 hex digits. It leaves out members and checkpoints, since a restore changes
+   * them.
+   */
+  digest(): string {
+    return this.#context.digest.total(OWN_TABLES).toString("hex");
+  }
+
+  /**
+   * The digest of everything: members with equal holdings must have equal digests. Undefined while this state may
+   * differ from a peer's: a dependency is missing, a change is in quarantine, or dropped data is being erased.
+   */
+  comparableDigest(): string | undefined {
+    return this.isComplete && this.quarantinedCount() === 0 && this.#engine.eraser.isDone
+      ? this.#context.digest.total().toString("hex")
+      : undefined;
+  }
+
+  /** Whether all versions are held that the rows depend on. If not, a row may be missing that was never deleted. */
+  get isComplete(): boolean {
+    return this.#context.origins.isComplete;
+  }
+
+  /** By origin, the last version that is held or that the rows depend on. Rows read back from here depend on it too. */
+  dependencies(): Heads {
+    return this.#context.origins.dependencies();
+  }
+
+  tableDigests(): Record<string, string> {
+    return Object.fromEntries(this.#context.digest.tables());
+  }
+
+  /** The highest stamp issued or observed. */
+  highWater(): Hlc {
+    return this.#context.clock.high;
+  }
+
+  columns(table: string): string[] {
+    return [...this.#active.columns(table)];
+  }
+
+  /** Runs the engine's own queries and returns rows as arrays. Never pass users' SQL: it would block this thread. */
+  read(sql: string, params: readonly SqlValue[] = []): SqlValue[][] {
+    return this.#active.statement(sql).all(...params) as SqlValue[][];
+  }
+
+  /** Like `read`, for a caller that may stop early. It must not use the store until it has. */
+  rows(sql: string, params: readonly SqlValue[]): Iterable<SqlValue[]> {
+    return this.#active.statement(sql).iterate(...params) as Iterable<SqlValue[]>;
+  }
+
+  /**
+   * Does a slice of housekeeping, short enough for the thread that gossips. False if there is nothing to do. Call it
+   * regularly: the sizes of the log, the tombstones and the quarantine depend on it. Throws like `commit`.
+   */
+  maintain(keysMax: number): boolean {
+    this.#active.adoptIfPostponed();
+    const { eraser, quarantineSweep, log, transactions } = this.#engine;
+    // The collector looks at tombstones that must stay again and again, so the log takes turns with it.
+    const due = eraser.isDue ? [eraser] : [this.deletions.collector, log].filter(({ isDue }) => isDue);
+    const sweeper = due[this.#turn++ % due.length];
+    // The quarantine is always due under a flood of writes, so it runs beside the others, not in turn.
+    const sweepers = [sweeper, quarantineSweep.isDue ? quarantineSweep : undefined].filter((it) => it !== undefined);
+    if (sweepers.length === 0) return false;
+    this.#guard.write(() => transactions.run("NORMAL", () => sweepers.forEach((it) => it.sweep(keysMax))));
+    if (eraser.hasErasedTable) this.#active.rebuild();
+    return true;
+  }
+
+  /** Reacts to changes of the engine's own replicated tables. Returns rows that a new schema made visible. */
+  #onSystemRows(rows: readonly ChangedRow[]): readonly ChangedRow[] {
+    for (const { table, key } of rows) {
+      if (table === MEMBERS_TABLE.name) this.members.reload(String(key[0]));
+      else if (table === WORKERS_TABLE_NAME) this.workers.reload(String(key[0]));
+      else if (table === ORDERS.table) this.orders.reload(String(key[0]));
+    }
+    const moved = rows.filter(({ table }) => table === MOVES_TABLE.name);
+    if (moved.length > 0) this.moves.reload(moved.map(({ key }) => key));
+    return rows.some(({ table }) => table === SCHEMAS_TABLE.name) ? this.#active.adoptLatest() : [];
+  }
+
+  /** The object of `table` with this key, given by column name. Throws `table-unknown` and `bad-request`. */
+  readObject(table: string, key: Readonly<Record<string, SqlValue>>): StoredObject | undefined {
+    return readObject(tableNamed(table, this.#engine.rows), this.#context.origins, key);
+  }
+
+  /** The digest of each bucket that has rows, by its number. Throws `table-unknown`. */
+  bucketDigests(table: string): Record<number, string> {
+    const { digest } = this.#context;
+    const isThere = this.#engine.rows.has(table) || digest.tables().some(([name]) => name === table);
+    if (!isThere) throw tableUnknown(table, this.#engine.rows);
+    return digest.bucketsWithRows(table);
+  }
+
+  /** The owner of a row and the epoch in which it became the owner; undefined if there is no such row. */
+  ownership(table: string, key: readonly SqlValue[]): Ownership | undefined {
+    return ownershipIn(this.#engine.rows.get(table), key);
+  }
+
+  /** An origin's versions that are held but could not be applied. */
+  quarantinedIn(origin: OriginId): Ranges {
+    return this.#context.quarantine.versions(origin);
+  }
+
+  quarantinedCount(): number {
+    return this.#context.quarantine.count;
+  }
+
+  quarantined(after: QuarantineCursor | undefined, limit: number): QuarantinedChange[] {
+    return this.#context.quarantine.list(after, limit);
+  }
+
+  /** Retries a few quarantined changes in one transaction. `next` is undefined at the end. Throws like `apply`. */
+  retryQuarantined(after: QuarantineCursor | undefined): { outcome: ApplyOutcome; next: QuarantineCursor | undefined } {
+    const { outcome, next } = this.#active.retrySome(after);
+    return { outcome: this.#complete(outcome), next };
+  }
+
+  /**
+   * Deletes a quarantined change for good: this member then holds an empty version. Its rows differ from those of
+   * members that applied the change, and a comparison of digests shows it. False if the change is not in quarantine.
+   * Throws like `apply`.
+   */
+  discardQuarantined(change: QuarantineCursor): boolean {
+    const { quarantine } = this.#context;
+    return this.#guard.write(() => this.#engine.transactions.run("FULL", () => quarantine.discard(change)));
+  }
+
+  /** Completes an outcome with the rows that a new schema made visible, and with unreported conflicts. */
+  #complete(outcome: ApplyOutcome): ApplyOutcome {
+    const shown = this.#onSystemRows(outcome.rows);
+    const conflicts = [...outcome.conflicts, ...this.owners.unreported.splice(0)];
+    return { ...outcome, rows: shown.length === 0 ? outcome.rows : [...outcome.rows, ...shown], conflicts };
+  }
+
+  close(): void {
+    this.#plain.close();
+    this.#sql.close();
+  }
+}

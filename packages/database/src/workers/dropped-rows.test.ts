@@ -1,0 +1,127 @@
+/** What a removal leaves behind, and how a host tells it from a user's deletion in a table without owners. */
+import { type Change, hlcFromMs, must, type RowWrite } from "@patina/base";
+import { afterAll, afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { Database } from "@patina/sqlite";
+import { defaultStoreLimits } from "../sqlite/limits.js";
+import type { SqliteStore } from "../replicated-database.js";
+import { openStore, Scratch } from "../testing/scratch-database.js";
+import { deletionOf } from "./worker-rows.js";
+
+const SCHEMA = `-- @app app
+CREATE TABLE free (id TEXT NOT NULL PRIMARY KEY, app TEXT, worker TEXT, data BLOB);
+-- @owner worker
+CREATE TABLE owned (id TEXT NOT NULL PRIMARY KEY, worker TEXT);`;
+const IDS = Array.from({ length: 30 }, (_, n) => String(n));
+const scratch = new Scratch("dropped");
+let hostPath: string;
+let host: SqliteStore;
+let other: SqliteStore;
+
+beforeEach(() => {
+  hostPath = scratch.newPath();
+  host = openStore(hostPath, 1, SCHEMA, { worker: "w" });
+  other = openStore(scratch.newPath(), 2, SCHEMA, {
+    worker: "x",
+    limits: { ...defaultStoreLimits, deletionsKeptMax: 10 },
+  });
+  write(host, host.workers.naming(host.owners.self.node, "w"));
+});
+afterEach(() => [host, other].forEach((store) => store.close()));
+afterAll(() => scratch.remove());
+
+/** Both stores get it. */
+function write(at: SqliteStore, rows: readonly RowWrite[], wallMs = 1000): void {
+  (at === host ? other : host).apply([writeAlone(at, rows, wallMs)]);
+}
+
+function writeAlone(at: SqliteStore, rows: readonly RowWrite[], wallMs: number): Change {
+  const outcome = must(at.commit([{ kind: "rows", rows }], wallMs)[0], "an outcome");
+  if (!outcome.ok) throw outcome.error;
+  return must(outcome.change, "a change");
+}
+
+const rescues = (): RowWrite[] => host.droppedRows.nextRescues(100).rescues.map((it) => it.write);
+
+/** Returns the tombstones that are left. */
+function forget(beforeMs: number): number {
+  const heads = new Map([...other.holdings()].map(([origin, { head }]) => [origin, head]));
+  for (let pass = 0; pass < 3; pass++) {
+    other.deletions.noteStable(heads, hlcFromMs(beforeMs), hlcFromMs(9000));
+    while (other.maintain(100));
+  }
+  return Number(other.read("SELECT count(*) FROM _patina_tombstones")[0]?.[0]);
+}
+
+test("a host takes back a drop, but no user's deletion before or after it", () => {
+  const values = { app: "web", worker: "w", data: Buffer.from([0, 255]) };
+  write(
+    host,
+    ["a", "b"].map((id) => ({ table: "free", values: { id, ...values } })),
+  );
+  write(other, [{ table: "free", values: { id: "a" }, deleted: true }]);
+  write(other, other.droppedRows.dropping("w", other.workerRows.of("w")));
+  write(host, rescues());
+  expect(other.read("SELECT * FROM free")).toEqual([["b", ...Object.values(values)]]);
+  write(other, [{ table: "free", values: { id: "b" }, deleted: true }]);
+  expect(rescues()).toEqual([]);
+  expect(host.read("SELECT key FROM _patina_meta WHERE key LIKE 'kept-row%'")).toEqual([]);
+});
+
+test("an operator's removal is not taken back, and its tombstones are forgotten", () => {
+  write(
+    host,
+    IDS.map((id) => ({ table: "owned", values: { id, worker: "w" } })),
+  );
+  write(other, other.workerRows.of("w").map(deletionOf));
+  expect([rescues(), forget(5000)]).toEqual([[], 0]);
+});
+
+test("tombstones of claimed rows stay, and take no room from others", () => {
+  write(
+    host,
+    [...IDS, "last"].map((id) => ({ table: "owned", values: { id, worker: "w" } })),
+  );
+  write(
+    other,
+    IDS.map((id) => ({ table: "owned", values: { id }, deleted: true, claim: true })),
+  );
+  write(host, [{ table: "owned", values: { id: "last" }, deleted: true }], 6000);
+  expect([forget(5000), other.deletions.areMany(), forget(7000)]).toEqual([31, false, 30]);
+});
+
+const ownedBy = (worker: string): RowWrite[] => [{ table: "owned", values: { id: "m", worker } }];
+
+test("a host takes back a drop that was meant for the key's former owner", () => {
+  const mine = writeAlone(host, ownedBy("w"), 3000);
+  write(other, ownedBy("x"), 2000);
+  write(other, other.droppedRows.dropping("x", other.workerRows.of("x")), 4000);
+  other.apply([mine]);
+  write(host, rescues(), 5000);
+  expect(other.read("SELECT * FROM owned")).toEqual([["m", "w"]]);
+});
+
+test.each([false, true])("a late write of a removed host costs its successor no row (cleared: %s)", (isCleared) => {
+  const { node } = other.owners.self;
+  write(other, other.workers.naming(node, "x"));
+  const removal = [
+    host.orders.ordering("x", "removal", 2000, [node]),
+    host.orders.ordering("x", `clearing/${node}`, 2000, undefined),
+  ];
+  const unsent = [writeAlone(host, removal, 2000), writeAlone(host, ownedBy("w"), 3000)];
+  write(other, ownedBy("x"), 4000);
+  other.apply(unsent);
+  if (isCleared) write(other, other.workerRows.of("x").map(deletionOf), 5000);
+  write(host, rescues(), 6000);
+  expect(other.read("SELECT * FROM owned")).toEqual([["m", "w"]]);
+});
+
+test("a host takes back a drop that it gets with a restore", () => {
+  write(host, ownedBy("w"));
+  writeAlone(other, other.droppedRows.dropping("w", other.workerRows.of("w")), 2000);
+  const [former, restored] = [new Database(hostPath), openStore(scratch.newPath(), 1, SCHEMA, { worker: "w" })];
+  onTestFinished(() => [former, restored].forEach((it) => it.close()));
+  restored.renew();
+  restored.join(other.snapshot(undefined, 1 << 20).changes, new Map());
+  restored.droppedRows.keepFrom(former);
+  expect(restored.droppedRows.nextRescues(9).rescues).toMatchObject([{ write: { values: { id: "m", worker: "w" } } }]);
+});

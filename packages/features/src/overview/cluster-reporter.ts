@@ -1,0 +1,118 @@
+/** Sums up all members of this cluster in one document, since a browser cannot ask 5,000 agents. It works only while somebody asks. */
+import { PatinaClient } from "@patina/api";
+import type { Answer, API } from "@patina/contract";
+import type { Daemon } from "@patina/daemon";
+import { isSupported, reportedIn, routerHostsAmong, SEVERITIES } from "@patina/health";
+import { systemNow } from "@patina/system";
+import type { ClusterReport, WorkerState } from "../overview-documents.js";
+import { Roster } from "./roster.js";
+
+/** Members are asked for their readiness in turn: all of 5,000 within about three minutes. */
+const ASKED_PER_ROUND = 50;
+const ROUND_EVERY_MS = 2000;
+const TIMEOUT_MS = 1500;
+const NOTICES_MAX = 20;
+const EVENTS_SHOWN_MAX = 30;
+const SECONDS_KEPT = 120;
+const FOUND_MAX = 20;
+
+type Notice = ClusterReport["notices"][number];
+
+export class ClusterReporter {
+  readonly #daemon: Daemon;
+  readonly #differs: (node: string) => boolean;
+  readonly #routers: (() => readonly string[]) | undefined;
+  /** By node. A member that refuses this agent's certificate gives no reasons. */
+  readonly #readiness = new Map<string, Answer<typeof API.getReadiness>>();
+  /** Changed rows by second. */
+  readonly #changes = new Map<number, number>();
+  readonly #firstSecond = second();
+  #roundMs = -Infinity;
+  #turn = 0;
+
+  constructor(daemon: Daemon, differs: (node: string) => boolean, routers?: () => readonly string[]) {
+    this.#routers = routers;
+    this.#daemon = daemon;
+    this.#differs = differs;
+    daemon.onEvent((event) => {
+      if (event.kind !== "changed") return;
+      const now = second();
+      if (!this.#changes.has(now))
+        for (const old of this.#changes.keys()) if (old < now - SECONDS_KEPT) this.#changes.delete(old);
+      this.#changes.set(
+        now,
+        (this.#changes.get(now) ?? 0) + event.rows.filter(({ table }) => !table.startsWith("_patina")).length,
+      );
+    });
+  }
+
+  /** With `named`, the tiles are only the first workers whose names have that text. */
+  report(isDetailed: boolean, named?: string): ClusterReport {
+    const roster = new Roster(this.#daemon, (node) => this.#stateOfRunning(node));
+    this.#askSome(roster.running);
+    const routerHosts = routerHostsAmong(roster.apis, this.#routers?.());
+    const summary = {
+      ...roster.summary((node) => this.#readiness.get(node)?.reasons),
+      notices: this.#notices(roster),
+      ...(routerHosts && { routerHosts }),
+    };
+    if (!isDetailed && named === undefined) return summary;
+    const tiles = [...roster.states].map(([node, state]) => [roster.nameOf(node), state] as const);
+    if (named !== undefined) {
+      const found = tiles.filter(([name]) => name.toLowerCase().includes(named.toLowerCase()));
+      return { ...summary, tiles: found.sort(([a], [b]) => a.length - b.length).slice(0, FOUND_MAX) };
+    }
+    const length = Math.min(SECONDS_KEPT, second() - this.#firstSecond);
+    return {
+      ...summary,
+      tiles,
+      events: this.events(),
+      changes: Array.from({ length }, (_, at) => this.#changes.get(second() - length + at) ?? 0),
+    };
+  }
+
+  events(): NonNullable<ClusterReport["events"]> {
+    return this.#daemon.events.list({ sinceMs: 0, action: undefined, limit: EVENTS_SHOWN_MAX });
+  }
+
+  #stateOfRunning(node: string): WorkerState {
+    if (this.#differs(node)) return "differs";
+    return this.#readiness.get(node)?.ready === false ? "behind" : "alive";
+  }
+
+  /** What several agents say in the same words is one notice. */
+  #notices(roster: Roster): Notice[] {
+    const byText = new Map<string, Notice>();
+    for (const [node, readiness] of this.#readiness) {
+      const reasons = (readiness.reasons ?? []).map(
+        (text) => ({ name: "unready-agent", severity: "note", text }) as const,
+      );
+      for (const { name, severity, text } of [...reportedIn(readiness), ...reasons]) {
+        const { worker = roster.nameOf(node), agents = 0 } = byText.get(text) ?? {};
+        byText.set(text, { worker, text, isProblem: severity === "problem", name, severity, agents: agents + 1 });
+      }
+    }
+    const rankOf = ({ severity = "warning" }: Notice): number => SEVERITIES.indexOf(severity);
+    return [...byText.values()].sort((a, b) => rankOf(a) - rankOf(b)).slice(0, NOTICES_MAX);
+  }
+
+  #askSome(running: ReadonlyMap<string, string>): void {
+    for (const node of this.#readiness.keys()) if (!running.has(node)) this.#readiness.delete(node);
+    const { monotonicMs } = systemNow();
+    if (monotonicMs - this.#roundMs < ROUND_EVERY_MS) return;
+    this.#roundMs = monotonicMs;
+    if (this.#turn >= running.size) this.#turn = 0;
+    for (const [node, api] of [...running].slice(this.#turn, (this.#turn += ASKED_PER_ROUND))) {
+      // Finding out the version may cost a second request, so only an unsupported one is checked again.
+      const { version = "" } = this.#readiness.get(node) ?? {};
+      new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).readiness(isSupported(version) ? version : undefined).then(
+        (readiness) => this.#readiness.set(node, readiness),
+        () => this.#readiness.delete(node), // Membership decides whether the agent is dead.
+      );
+    }
+  }
+}
+
+function second(): number {
+  return Math.floor(systemNow().monotonicMs / 1000);
+}

@@ -1,0 +1,67 @@
+/** Serves the health of the fleet to `patina status`, the dashboard and the metrics. Manual: ops/guide/operate/monitoring.md. */
+import { serve } from "@patina/api";
+import { API } from "@patina/contract";
+import type { Feature } from "@patina/daemon";
+import { factsOfRegion } from "@patina/health";
+import type { GlobalContext, RegionalContext } from "../context.js";
+import { assertStandalone, uiSections } from "../dashboard-access.js";
+import { lazy } from "../on-demand.js";
+import { watchConditions } from "./conditions-metrics.js";
+import { countAfterScrapes, watchDownApps } from "./down-apps-metrics.js";
+import { addFleetRoutes } from "./fleet-routes.js";
+import { overviewOf } from "./overview.js";
+import { routerSource } from "./router-source.js";
+
+export type { FleetOverview, RegionOverview, WorkerState } from "../overview-documents.js";
+
+export const globalOverview: Feature<GlobalContext, typeof uiSections> = {
+  sections: uiSections,
+  start(context, config) {
+    const { daemon, routes, regions, agents, view } = context;
+    const own = overviewOf(daemon);
+    const source = routerSource(context, own);
+    const data = lazy(async () => new (await import("./overview-data.js")).OverviewData({ ...source, own, view }));
+    const factsOf = (region: string) => {
+      const failure = agents.isLost(region) ? "this router counts it as lost" : null;
+      return factsOfRegion({ region, ...source.standingOf(region), failure, report: null });
+    };
+    watchConditions(daemon, "global", () => ({ regions: regions().map(factsOf) }));
+    watchDownApps(daemon, countAfterScrapes(source));
+    addFleetRoutes(routes, { data, isPageOn: config.ui.enabled });
+    serve(routes, API.getFleetOverview, async () => await (await data()).fleet());
+  },
+};
+
+export const regionalOverview: Feature<RegionalContext, typeof uiSections> = {
+  sections: uiSections,
+  start(context, config) {
+    const { daemon, routes, view, knownHurt, standalone, routers = () => [] } = context;
+    const { name: region } = daemon.store.cluster;
+    const own = overviewOf(daemon, routers);
+    const { reporter, restorePoints } = own;
+    watchConditions(daemon, region, () => ({ hurt: knownHurt?.() }));
+    serve(routes, API.getClusterReport, async (c) =>
+      (await reporter()).report(c.req.query("workers") === "true", c.req.query("named")),
+    );
+    serve(routes, API.listRestorePoints, async () => await (await restorePoints()).list(region));
+    serve(routes, API.previewRestore, async (c) => await (await restorePoints()).preview(region, c.req.param("id")));
+    if (standalone === undefined) return;
+    watchDownApps(daemon, () => {
+      const unhealthy = standalone.isStandalone() ? knownHurt?.() : undefined;
+      return unhealthy && Object.values(unhealthy.byCause).flat().length;
+    });
+    const loaded = lazy(async () => {
+      const source = (await import("./standalone-source.js")).standaloneSource(daemon, standalone);
+      return { map: source.map, data: new (await import("./overview-data.js")).OverviewData({ ...source, own, view }) };
+    });
+    addFleetRoutes(routes, {
+      isPageOn: config.ui.enabled,
+      assertAnswers: () => assertStandalone(context),
+      async data() {
+        const { map, data } = await loaded();
+        await map.refresh();
+        return data;
+      },
+    });
+  },
+};

@@ -1,0 +1,223 @@
+/**
+ * Finds the fleet's hurt apps when somebody asks. Each region lists its own, and the index tells whether another region serves them.
+ * Nothing is written to the index, and no app is followed.
+ */
+import { API, type GivenAnswer, type HEALTH_FILTERS, HURT_APPS_MAX } from "@patina/contract";
+import { type AppPlace, type AppState, appStateOf, AppTally, type HurtApps } from "@patina/health";
+import { Slices } from "@patina/system";
+import { LRUCache } from "lru-cache";
+import type { RegionHurtApps } from "../overview-documents.js";
+import type { Emptied, FleetEmptied } from "./fleet-emptied.js";
+import type { FleetSource } from "./fleet-source.js";
+import { Latest } from "./latest.js";
+import { APPS_PER_TURN, COUNT_EVERY_MS, inTurns, RECENT_MS, REGION_PATIENCE_MS, REGIONS_MAX } from "./region-lists.js";
+
+type Page = GivenAnswer<typeof API.listAppHealth>;
+
+export interface AppsQuestion {
+  readonly health: (typeof HEALTH_FILTERS)[number] | undefined;
+  /** In lower case. */
+  readonly contains: string;
+  readonly app: string | undefined;
+  readonly isByName: boolean;
+  readonly limit: number;
+  readonly after: string;
+}
+
+export interface FleetAppsParts extends Pick<FleetSource, "map" | "mapped" | "agents" | "index"> {
+  /** Whether the region does not answer. */
+  readonly isSilent: (region: string) => Promise<boolean>;
+  /** Without this, the regions' histories are not read. */
+  readonly emptied?: FleetEmptied;
+}
+
+interface Counted {
+  readonly hurt: HurtApps;
+  /** By region and app. */
+  readonly causes: ReadonlyMap<string, ReadonlyMap<string, string>>;
+  /** Both in the order of names. */
+  readonly down: readonly string[];
+  readonly degraded: readonly string[];
+  readonly emptied?: Emptied["apps"] | undefined;
+}
+
+/** The walk for the apps of silent regions ends after so many names of the index. */
+const WALKED_MAX = 500_000;
+/** A silent region's part of the index hardly changes. */
+const WALK_KEPT_MS = 10_000;
+
+export class FleetApps {
+  readonly #parts: FleetAppsParts;
+  readonly #counted = new Latest(async () => this.#count(), COUNT_EVERY_MS);
+  readonly #answers = new LRUCache<string, Latest<RegionHurtApps | undefined>>({ max: REGIONS_MAX });
+  readonly #walks = new LRUCache<string, Promise<Map<string, RegionHurtApps>>>({ max: 1, ttl: WALK_KEPT_MS });
+
+  constructor(parts: FleetAppsParts) {
+    this.#parts = parts;
+  }
+
+  /** A page that asks every second takes a recent count after `patienceMs`. */
+  async hurt(patienceMs: number): Promise<HurtApps> {
+    return (await this.#recent(patienceMs)).hurt;
+  }
+
+  /** Throws `not-ready` as `GET /v1/apps` does, since a script would take a part of the list for all of it. */
+  async page(question: AppsQuestion): Promise<Page> {
+    this.#parts.index.assertLoaded();
+    const counted = await this.#recent(RECENT_MS);
+    const { limit, app: only } = question;
+    const names = only === undefined ? await this.#namesFor(question, counted) : [only];
+    const apps = names.slice(0, limit).map((app) => {
+      const regions = this.#placesOf(app, counted.causes);
+      const emptied = counted.emptied?.get(app);
+      // The index may still list an emptied app as serving.
+      const health = emptied === undefined ? appStateOf(regions, counted.hurt.uncounted) : "standby";
+      return { app, health, regions, emptied };
+    });
+    const next = names.length > limit ? (apps.at(-1)?.app ?? null) : null;
+    return {
+      total: this.#parts.map.size,
+      hurt: counted.hurt,
+      apps: apps.filter(({ regions }) => regions.length > 0 || question.health === "emptied"),
+      next,
+    };
+  }
+
+  async #recent(patienceMs: number): Promise<Counted> {
+    await this.#counted.refresh(this.#counted.ageMs < RECENT_MS ? patienceMs : RECENT_MS);
+    const { last, failure } = this.#counted;
+    if (last !== undefined && failure === null) return last.value;
+    const none = new AppTally().apps;
+    return {
+      hurt: { down: none, degraded: none, uncounted: this.#parts.mapped() },
+      causes: new Map(),
+      down: [],
+      degraded: [],
+    };
+  }
+
+  /** One more than the limit, if there are so many. */
+  async #namesFor(
+    { health, contains, isByName, limit, after }: AppsQuestion,
+    { down, degraded, emptied }: Counted,
+  ): Promise<string[]> {
+    const unhealthy = health === "down" ? down : [...down, ...degraded];
+    const hurt = health === "emptied" ? [...(emptied?.keys() ?? [])] : unhealthy;
+    const isWanted = (app: string): boolean => app.toLowerCase().includes(contains);
+    if (health !== undefined && isByName)
+      return hurt
+        .filter((app) => app > after && isWanted(app))
+        .sort()
+        .slice(0, limit + 1);
+    const first = isByName ? [] : hurt;
+    const at = first.indexOf(after);
+    // An app that has recovered since the page before stands among the others now.
+    const rest =
+      after === "" || at >= 0 ? first.slice(at + 1) : health === undefined ? [] : first.filter((app) => app > after);
+    const names = rest.filter(isWanted).slice(0, limit + 1);
+    if (health !== undefined) return names;
+    const listed = new Set(first);
+    for await (const some of this.#indexAfter(at >= 0 ? "" : after)) {
+      if (names.length > limit) break;
+      names.push(...some.filter((app) => !listed.has(app) && isWanted(app)));
+    }
+    return names.slice(0, limit + 1);
+  }
+
+  async *#indexAfter(after: string): AsyncGenerator<readonly string[]> {
+    const slices = new Slices();
+    for (let last: string | undefined = after; last !== undefined; await slices.next()) {
+      const names = this.#parts.map.appsAfter(last, APPS_PER_TURN);
+      yield names;
+      last = names.at(-1);
+    }
+  }
+
+  async #count(): Promise<Counted> {
+    const [lists] = await Promise.all([this.#lists(), this.#parts.emptied?.refresh()]);
+    const uncounted = [...lists].flatMap(([region, list]) =>
+      list?.isWhole === true && this.#parts.index.isLoaded ? [] : region,
+    );
+    const causes = new Map<string, Map<string, string>>();
+    const names = new Set<string>();
+    for (const [region, list] of lists) {
+      const own = new Map<string, string>();
+      for (const [cause, apps] of Object.entries(list?.byCause ?? {})) {
+        await inTurns(apps, (app) => {
+          own.set(app, cause);
+          names.add(app);
+        });
+      }
+      if (own.size > 0) causes.set(region, own);
+    }
+    const kindOf = () => ({ tally: new AppTally(), names: [] as string[] });
+    const [down, degraded] = [kindOf(), kindOf()];
+    const kinds: Partial<Record<AppState, typeof down>> = { down, degraded };
+    await inTurns([...names].sort(), (app) => {
+      const places = this.#placesOf(app, causes);
+      const kind = kinds[appStateOf(places, uncounted)];
+      kind?.tally.add(app, places);
+      kind?.names.push(app);
+    });
+    const emptied = await this.#parts.emptied?.find(names);
+    const hurt = {
+      down: down.tally.apps,
+      degraded: degraded.tally.apps,
+      ...(emptied && { emptied: emptied.summary }),
+      uncounted,
+    };
+    return { hurt, causes, down: down.names, degraded: degraded.names, emptied: emptied?.apps };
+  }
+
+  /** By region. Undefined for one that has not said. */
+  async #lists(): Promise<Map<string, RegionHurtApps | undefined>> {
+    const { mapped, agents, isSilent } = this.#parts;
+    const silent: string[] = [];
+    const asked = mapped().map(async (region) => {
+      const ask = async () => agents.ask(region, async (client) => client.call(API.listHurtApps));
+      const answer = this.#answers.get(region) ?? new Latest(ask, COUNT_EVERY_MS);
+      this.#answers.set(region, answer);
+      const answered = answer.refresh(REGION_PATIENCE_MS);
+      if (await isSilent(region)) silent.push(region);
+      else await answered;
+      return [region, answer.ageMs < RECENT_MS ? answer.last?.value : undefined] as const;
+    });
+    const lists = await Promise.all(asked);
+    if (silent.length === 0) return new Map(lists);
+    const key = silent.sort().join();
+    const walk = this.#walks.get(key) ?? this.#servedIn(silent);
+    if (this.#parts.index.isLoaded) this.#walks.set(key, walk, { noUpdateTTL: true });
+    return new Map([...lists, ...(await walk)]);
+  }
+
+  /** Every app that a silent region has served is hurt there. */
+  async #servedIn(silent: readonly string[]): Promise<Map<string, RegionHurtApps>> {
+    const served = new Map(silent.map((region): [string, string[]] => [region, []]));
+    let walked = 0;
+    for await (const names of this.#indexAfter("")) {
+      for (const app of names) {
+        for (const route of this.#parts.map.lookup(app))
+          if (route.class === "serving") served.get(route.region)?.push(app);
+      }
+      walked += names.length;
+      if (walked > WALKED_MAX || [...served.values()].every((apps) => apps.length > HURT_APPS_MAX)) break;
+    }
+    const listOf = (apps: string[]): RegionHurtApps => ({
+      byCause: { "region-lost": apps.slice(0, HURT_APPS_MAX) },
+      isWhole: walked <= WALKED_MAX && apps.length <= HURT_APPS_MAX,
+    });
+    return new Map([...served].map(([region, apps]) => [region, listOf(apps)]));
+  }
+
+  /** A region may name an app before the index has it. */
+  #placesOf(app: string, causes: Counted["causes"]): AppPlace[] {
+    const places = new Map<string, AppPlace>(
+      this.#parts.map.lookup(app).map((it) => [it.region, { region: it.region, class: it.class }]),
+    );
+    for (const [region, own] of causes) {
+      const cause = own.get(app);
+      if (cause !== undefined) places.set(region, { region, class: places.get(region)?.class ?? "serving", cause });
+    }
+    return [...places.values()];
+  }
+}

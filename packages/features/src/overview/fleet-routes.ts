@@ -1,0 +1,46 @@
+/** The routes of the page and its data, which are the same at a router and at a worker of a standalone fleet. */
+import { serve } from "@patina/api";
+import { API } from "@patina/contract";
+import type { Hono } from "hono";
+import { assertDashboardEnabled } from "../dashboard-access.js";
+import { appsQuestionOf } from "./apps-question.js";
+import type { OverviewData } from "./overview-data.js";
+
+export interface FleetRoutesParts {
+  readonly data: () => Promise<OverviewData>;
+  /** `patina status` reads the fleet's health here too, so only the page's files and the store's listings need `ui.enabled`. */
+  readonly isPageOn: boolean;
+  /** Throws if this agent cannot answer for the fleet. */
+  readonly assertAnswers?: () => void;
+}
+
+export function addFleetRoutes(routes: Hono, parts: FleetRoutesParts): void {
+  const data = async (): Promise<OverviewData> => {
+    parts.assertAnswers?.();
+    return parts.data();
+  };
+  const ifPageOn = async <T>(load: () => Promise<T>): Promise<T> => {
+    parts.assertAnswers?.();
+    assertDashboardEnabled(parts.isPageOn);
+    return load();
+  };
+  serve(routes, API.getOverview, async () => await (await data()).fleet());
+  serve(routes, API.listAppHealth, async (c) => await (await data()).apps.page(appsQuestionOf(c.req.query())));
+  serve(routes, API.findWorkers, async (c) => await (await data()).findWorkers(c.req.query("contains") ?? ""));
+  serve(routes, API.getRegionOverview, async (c) => await (await data()).region(c.req.param("region")));
+  serve(
+    routes,
+    API.getWorkerOverview,
+    async (c) => await (await data()).worker(c.req.param("region"), c.req.param("name")),
+  );
+  serve(
+    routes,
+    API.listRegionRestorePoints,
+    async (c) => await (await ifPageOn(data)).restorePoints(c.req.param("region")),
+  );
+  serve(
+    routes,
+    API.previewRegionRestore,
+    async (c) => await (await ifPageOn(data)).preview(c.req.param("region"), c.req.param("id")),
+  );
+}

@@ -1,0 +1,72 @@
+/** Reads from this agent's object store to which times a cluster can be restored, and what a restore would fetch. */
+import { AppError, must } from "@patina/base";
+import {
+  listCheckpoints,
+  newestGeneration,
+  type ObjectStore,
+  readChain,
+  readProofs,
+  readWaiting,
+} from "@patina/checkpoint";
+import { systemNow } from "@patina/system";
+import type { RestorePoints, RestorePreview } from "../overview-documents.js";
+
+/** Two days have 17,000 deltas. Of those within 2 % of each other's age only one is listed, which leaves a few hundred. */
+const AGE_STEP = 1.02;
+
+export class RestorePointReader {
+  readonly #objects: ObjectStore | undefined;
+
+  constructor(objects: ObjectStore | undefined) {
+    this.#objects = objects;
+  }
+
+  async list(cluster: string): Promise<RestorePoints> {
+    const objects = this.#open();
+    const [entries, proofs, nowMs] = await Promise.all([
+      listCheckpoints(objects, cluster),
+      readProofs(objects, cluster),
+      // A directory tells its time by a write, and this list matters most while the store refuses writes.
+      objects.now().catch(() => systemNow().wallMs),
+    ]);
+    let nextAgeMs = -Infinity;
+    const points = entries.toReversed().flatMap(({ id, takenAtMs: atMs, generation, level }) => {
+      if (level !== "base" && nowMs - atMs < nextAgeMs) return [];
+      nextAgeMs = (nowMs - atMs) * AGE_STEP;
+      return [{ id, atMs, generation, isBase: level === "base", isProved: proofs.has(id) }];
+    });
+    const drill = [...proofs.values()].at(-1);
+    return {
+      nowMs,
+      total: entries.length,
+      points: points.reverse(),
+      lastDrill: drill === undefined ? null : { tookMs: drill.tookMs, bytes: drill.bytes },
+    };
+  }
+
+  async preview(cluster: string, id: string): Promise<Omit<RestorePreview, "beyond">> {
+    const chain = await readChain(this.#open(), cluster, id);
+    const sum = (field: "bytes" | "stored"): number =>
+      chain.flatMap(({ content }) => content.chunks).reduce((all, chunk) => all + chunk[field], 0);
+    return {
+      checkpoint: must(chain.at(-1), "a checkpoint").id,
+      checkpoints: chain.length,
+      bytes: sum("bytes"),
+      storedBytes: sum("stored"),
+    };
+  }
+
+  /** Why the cluster's agents without data wait. Such an agent opens no port, and leaves its reason in the store. */
+  async waiting(cluster: string, nowMs: number): Promise<string | undefined> {
+    const objects = this.#open();
+    const generation = Math.max(1, await newestGeneration(objects, cluster));
+    return (await readWaiting(objects, cluster, { generation, nowMs }))?.reason;
+  }
+
+  #open(): ObjectStore {
+    if (this.#objects !== undefined) return this.#objects;
+    throw new AppError("checkpoint-unknown", "no object store for checkpoints is configured", {
+      hint: "Set checkpoint.store at the agents.",
+    });
+  }
+}

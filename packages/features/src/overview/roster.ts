@@ -1,0 +1,101 @@
+/** What this agent knows of its cluster's members and backup without asking anyone. */
+import { hlcToMs } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import { GLOBAL, shellWord } from "@patina/health";
+import type { ClusterReport, WorkerState } from "../overview-documents.js";
+
+/** The other unwell agents are only counted. */
+const UNWELL_MAX = 20;
+const STATES: Readonly<Record<string, WorkerState>> = { suspect: "suspect", left: "stopped", dead: "dead" };
+const UNWELL: ReadonlySet<WorkerState> = new Set(["dead", "stopped", "behind"]);
+
+export class Roster {
+  /** By node. */
+  readonly states = new Map<string, WorkerState>();
+  readonly #daemon: Daemon;
+  readonly #members: Map<string, { readonly state: string; readonly api: string }>;
+
+  constructor(daemon: Daemon, stateOfRunning: (node: string) => WorkerState) {
+    const { store, nodeId, apiUrl } = daemon;
+    this.#daemon = daemon;
+    this.#members = new Map(daemon.members().map(({ nodeId: node, state, meta }) => [node, { state, api: meta.api }]));
+    this.#members.set(nodeId, { state: "alive", api: apiUrl });
+    for (const node of [nodeId, ...store.members.roster()])
+      this.states.set(node, STATES[this.#members.get(node)?.state ?? "dead"] ?? stateOfRunning(node));
+  }
+
+  /** By node, the APIs of the members that run. */
+  get running(): Map<string, string> {
+    return new Map([...this.#members].flatMap(([node, { state, api }]) => (state === "alive" ? [[node, api]] : [])));
+  }
+
+  /** The API of every member, running or not. Undefined for a member that gossip does not know. */
+  get apis(): (string | undefined)[] {
+    return [...this.states.keys()].map((node) => this.#members.get(node)?.api);
+  }
+
+  nameOf(node: string): string {
+    const name = this.#daemon.store.workers.all().get(node);
+    if (name === undefined) return this.#addressOf(node) ?? node.slice(0, 8);
+    return this.#namesakesOf(node).length === 0 ? name : `${name} (${this.#placeOf(node)})`;
+  }
+
+  summary(
+    reasonsOf: (node: string) => readonly string[] | undefined,
+  ): Pick<ClusterReport, "by" | "workers" | "unwell" | "checkpoints"> {
+    const workers: Partial<Record<WorkerState, number>> = {};
+    for (const state of this.states.values()) workers[state] = (workers[state] ?? 0) + 1;
+    const unwell = [...this.states]
+      .filter(([, state]) => UNWELL.has(state))
+      .slice(0, UNWELL_MAX)
+      .map(([node, state]) => ({
+        worker: this.nameOf(node),
+        state,
+        ...(state === "behind" ? { reasons: reasonsOf(node) ?? [] } : this.#absenceOf(node)),
+      }));
+    return { by: this.nameOf(this.#daemon.nodeId), workers, unwell, checkpoints: this.#checkpoints() };
+  }
+
+  #absenceOf(node: string): { forMs?: number; successor?: string; removal?: string } {
+    const { store } = this.#daemon;
+    const [departure, namesakes] = [store.members.departure(node), this.#namesakesOf(node)];
+    const successor = namesakes.find((other) => this.#members.get(other)?.state === "alive");
+    const name = shellWord(store.workers.all().get(node) ?? "");
+    // A router without a name is shown by its address, which the command does not accept with its port.
+    const needsNode = store.cluster.name === GLOBAL && (namesakes.length > 0 || !store.workers.all().has(node));
+    return {
+      ...(departure && { forMs: Math.max(0, Math.round(this.#daemon.now().wallMs - hlcToMs(departure.hlc))) }),
+      ...(successor !== undefined && { successor: this.#placeOf(successor) }),
+      ...(namesakes.length > 0 && { removal: `patina workers remove ${name} --former --region ${store.cluster.name}` }),
+      ...(needsNode && { removal: `patina workers remove ${node.slice(0, 8)} --global` }),
+    };
+  }
+
+  #namesakesOf(node: string): string[] {
+    const { workers } = this.#daemon.store;
+    const name = workers.all().get(node);
+    return name === undefined
+      ? []
+      : workers.nodesNamed(name).filter((other) => other !== node && this.states.has(other));
+  }
+
+  #addressOf(node: string): string | undefined {
+    return this.#members.get(node)?.api.replace(/^\w+:\/\//, "");
+  }
+
+  #placeOf(node: string): string {
+    const address = this.#addressOf(node);
+    return `node ${node.slice(0, 8)}${address === undefined ? "" : ` at ${address}`}`;
+  }
+
+  #checkpoints(): ClusterReport["checkpoints"] {
+    const { config, store, checkpointWaitingMs: waitingMs } = this.#daemon;
+    if (config.checkpoint === undefined) return null;
+    const notes = store.checkpoints.list();
+    const ageOf = (isProved: boolean): number | null => {
+      const times = notes.filter(({ level }) => (level === "verified") === isProved).map(({ atMs }) => atMs);
+      return times.length === 0 ? null : Math.max(0, Math.round(this.#daemon.now().wallMs - Math.max(...times)));
+    };
+    return { ageMs: ageOf(false), provedAgeMs: ageOf(true), ...(waitingMs !== undefined && { waitingMs }) };
+  }
+}

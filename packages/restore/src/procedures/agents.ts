@@ -1,0 +1,201 @@
+/** Asks the agents of a cluster before a restore, and moves them to the new generation afterwards. */
+import { setTimeout as delay } from "node:timers/promises";
+import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError, messageOf } from "@patina/base";
+import { claimStore, foreignStore, newestGeneration, type ObjectStore, standingOf } from "@patina/checkpoint";
+import { API } from "@patina/contract";
+import {
+  agentsOfCluster,
+  entranceOf,
+  type Fleet,
+  type FleetAgent,
+  isUnreachable,
+  mapLimited,
+  outOfReach,
+} from "@patina/operator";
+import { INDEX_TABLES } from "@patina/placement";
+import { MEMBERS_TABLE_NAME, ORDERS, SCHEMAS_TABLE_NAME, TOKENS } from "@patina/database";
+import { systemNow } from "@patina/system";
+import { quarantineOf, refuseLocalData } from "./local-agents.js";
+import type { RestoreCluster, RestoredAgent, RestorePlan } from "./request.js";
+import { answersRouters } from "./routers.js";
+
+export interface AskedAgent extends FleetAgent {
+  readonly node: string;
+  readonly generation: number;
+  /** Equal at agents with the same tokens, drains and events. */
+  readonly lastingDigest: string;
+  /** The same for tokens, revocations and drains alone. */
+  readonly ordersDigest: string;
+  /** The same for the applied schema and all tables outside the global index. */
+  readonly ownDigest: string;
+}
+
+const ANSWER_WITHIN_MS = 5000;
+/** The agent asks the store meanwhile. */
+const CHECK_WITHIN_MS = 30_000;
+/** An agent gets this long to restart, and further time to fetch the checkpoint at the slowest rate. */
+const BEGUN_WITHIN_MS = 300_000;
+const BYTES_PER_MS_MIN = 1000;
+const POLL_MS = 250;
+
+/** The agents that run. Throws if one refuses the caller. */
+export async function askAgents(fleet: Fleet, cluster: string): Promise<AskedAgent[]> {
+  const asked = await mapLimited(agentsOfCluster(fleet, cluster), async (agent) => ask(agent, cluster));
+  return asked.filter((agent) => agent !== undefined);
+}
+
+async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefined> {
+  try {
+    const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
+    const { node, cluster, tables } = await client.call(API.getDigest);
+    if (cluster.name !== name) return undefined;
+    const ordersDigest = [tables[TOKENS.table], tables[ORDERS.table]].join();
+    return {
+      ...agent,
+      node,
+      generation: cluster.generation,
+      lastingDigest: [ordersDigest, tables[MEMBERS_TABLE_NAME]].join(),
+      ordersDigest,
+      ownDigest: Object.entries(tables)
+        .flatMap(([table, digest]) => (isOwn(table) ? `${table} ${digest}` : []))
+        .sort()
+        .join(),
+    };
+  } catch (thrown) {
+    if (isUnreachable(thrown)) return undefined;
+    throw thrown;
+  }
+}
+
+function isOwn(table: string): boolean {
+  return table === SCHEMAS_TABLE_NAME || !(table.startsWith("_patina_") || INDEX_TABLES.includes(table));
+}
+
+/** The nodes that run. Through a tunnel, only the agent behind it can tell that of the others. */
+export async function runningNodes(running: readonly AskedAgent[]): Promise<Set<string>> {
+  const entrance = running.find(({ through }) => through !== undefined);
+  const seen =
+    entrance && (await new PatinaClient(entrance.api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.listMembers));
+  const alive = seen?.members.flatMap(({ nodeId, state }) => (state === "alive" ? nodeId : [])) ?? [];
+  return new Set([...running.map(({ node }) => node), ...alive]);
+}
+
+/** The agent reads the generation in its store, and restarts if that is not its own. */
+async function checkGeneration({ api }: FleetAgent): Promise<number> {
+  const client = new PatinaClient(api, { timeoutMs: CHECK_WITHIN_MS });
+  return (await client.call(API.checkGeneration)).generation ?? 0;
+}
+
+/** Throws `store-foreign` if the operator's files or the running agents show that the store is another fleet's. */
+export async function refuseForeignStore(
+  { cluster, claimant, isDryRun }: Pick<RestoreCluster, "cluster" | "claimant" | "isDryRun">,
+  objects: ObjectStore,
+  running: readonly AskedAgent[],
+): Promise<void> {
+  const shown = { ...claimant, nodes: [...claimant.nodes, ...running.map(({ node }) => node)] };
+  const standing = await (isDryRun === true ? standingOf : claimStore)(objects, cluster, shown);
+  if (standing === "own") return;
+  if (claimant.authorities.length > 0 || standing === "unproven") throw foreignStore(objects, cluster);
+  // An operator with only a token has no authority to show. An agent has, but an outdated one restarts when it is asked.
+  const present = await newestGeneration(objects, cluster);
+  const witness = running.find(({ generation }) => isDryRun !== true || generation >= present);
+  if (witness !== undefined) await checkGeneration(witness);
+}
+
+/** Throws unless the cluster is in the state that the request expects. */
+export async function refuseUnfit(restore: RestoreCluster, running: readonly AskedAgent[]): Promise<void> {
+  const { fleet, cluster, mode, isDryRun, from } = restore;
+  const entrance = entranceOf(fleet);
+  if (mode === "rollback" && running.length === 0 && (isDryRun !== true || from !== undefined)) {
+    if (entrance !== undefined && entrance.cluster !== cluster) throw outOfReach(entrance, cluster);
+    throw new AppError("region-unreachable", `no agent of ${cluster} answers`, {
+      hint: "Are they running, and is the port open? `restore` works without them.",
+    });
+  }
+  if (isDryRun === true || mode === "rollback") return;
+  const isRunning = mode === "restore" && (running.length > 0 || (await answersRouters(fleet, cluster)));
+  if (isRunning === undefined && entrance !== undefined)
+    throw outOfReach(entrance, cluster, "Nothing was changed. --replace restores it whether it runs or not.");
+  if (isRunning === true) {
+    const who = namesOf(running) || "it answers the routers, though not this host";
+    throw new AppError("data-dir-not-empty", `${cluster} is running (${who}), so nothing was changed`, {
+      hint: "Agents with empty disks restore themselves. --replace takes a running cluster back to the checkpoint; --dry-run shows what that changes.",
+    });
+  }
+  refuseLocalData(restore, new Set(running.map(({ api }) => api)));
+}
+
+const NAMED_MAX = 5;
+
+export function namesOf(agents: readonly FleetAgent[]): string {
+  const more = agents.length > NAMED_MAX ? ` and ${agents.length - NAMED_MAX} more` : "";
+  return (
+    agents
+      .slice(0, NAMED_MAX)
+      .map(({ name }) => name)
+      .join(", ") + more
+  );
+}
+
+/**
+ * Tells every agent that answers, also one that appears meanwhile, and waits until they are ready in the new generation. `launched`: the URLs
+ * of agents that are starting. Throws `agent-unreachable` if time runs out.
+ */
+export async function tellAgents(
+  restore: RestoreCluster,
+  plan: RestorePlan,
+  launched: readonly string[],
+): Promise<RestoredAgent[]> {
+  const { fleet, cluster, say } = restore;
+  const listed = agentsOfCluster(fleet, cluster);
+  // While agents restart, the others may not list them.
+  const unlisted = plan.running.filter((api) => listed.every((agent) => agent.api !== api));
+  const agents: FleetAgent[] = [...listed, ...unlisted.map((api) => ({ name: new URL(api).host, api }))];
+  const awaited = new Set([...plan.running, ...launched]);
+  const states = new Map<FleetAgent, string>();
+  const pending = (): FleetAgent[] => agents.filter((agent) => states.get(agent) !== READY);
+  const untilMs = systemNow().monotonicMs + BEGUN_WITHIN_MS + plan.bytes / BYTES_PER_MS_MIN;
+  for (;;) {
+    await mapLimited(pending(), async (agent) => {
+      const state = await advance(agent, plan);
+      if (state !== undefined) awaited.add(agent.api);
+      const text = state ?? (awaited.has(agent.api) ? RESTARTING : "is unreachable; it restores itself when it starts");
+      if (states.get(agent) !== text) say(`${agent.name} ${text}`);
+      states.set(agent, text);
+    });
+    const late = pending().filter(({ api }) => awaited.has(api));
+    if (late.length === 0) break;
+    if (systemNow().monotonicMs > untilMs) {
+      throw new AppError("agent-unreachable", `not ready in generation ${plan.generation}: ${namesOf(late)}`, {
+        hint: "The agent's log says why. Fix the cause, then start the agent: it resumes on its own.",
+      });
+    }
+    await delay(POLL_MS);
+  }
+  return agents.map((agent) => ({
+    agent: agent.name,
+    state: states.get(agent) === READY ? "begun anew" : "unreachable",
+    quarantine: quarantineOf(agent, plan.generation),
+  }));
+}
+
+const READY = "is ready";
+const RESTARTING = "restarts, and fetches the checkpoint";
+
+/** Takes the agent's next step, and returns its state in words; undefined if it does not answer. */
+async function advance(agent: FleetAgent, { cluster, generation }: RestorePlan): Promise<string | undefined> {
+  try {
+    const asked = await ask(agent, cluster);
+    if (asked === undefined) return undefined;
+    if (asked.generation < generation) {
+      if ((await checkGeneration(agent)) >= generation) return RESTARTING;
+      return `finds no generation ${generation}: compare its checkpoint.store with this command's`;
+    }
+    const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
+    const { ready } = await client.call(API.getReadiness);
+    return ready ? READY : "has the data, and looks for the other members";
+  } catch (thrown) {
+    return isUnreachable(thrown) ? RESTARTING : `answers ${asAppError(thrown).code}: ${messageOf(thrown)}`;
+  }
+}

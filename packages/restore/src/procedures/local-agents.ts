@@ -1,0 +1,66 @@
+/** The part of a restore for agents whose data directories are on this host, according to the fleet file. */
+import { existsSync, readdirSync } from "node:fs";
+import { PatinaClient } from "@patina/api/client";
+import { AppError } from "@patina/base";
+import type { ObjectStore } from "@patina/checkpoint";
+import { DataDir } from "@patina/data-dir";
+import { agentsOfCluster, type Fleet, type FleetAgent } from "@patina/operator";
+import { prepareDataDir, quarantineName } from "@patina/backup";
+import type { RestoreCluster, RestorePlan } from "./request.js";
+
+const CONTROL_WITHIN_MS = 3000;
+
+/** `running`: the URLs of the agents that answer. Throws `data-dir-not-empty` and `data-dir-in-use`. */
+export function refuseLocalData({ fleet, cluster, mode }: RestoreCluster, running: ReadonlySet<string>): void {
+  for (const { api, node_dir: dir } of agentsOfCluster(fleet, cluster)) {
+    if (dir === undefined || !existsSync(dir) || running.has(api)) continue;
+    if (mode === "restore" && readdirSync(dir).some((name) => name !== "lock")) {
+      throw new AppError("data-dir-not-empty", `${dir} holds data`, {
+        hint: "Add --replace to move it aside (under another name) and restore in its place.",
+      });
+    }
+    if (fleet.control === undefined) DataDir.assertUnused(dir);
+  }
+}
+
+/** Starts the stopped agents of a local fleet, and returns their URLs. Without its supervisor, restores their directories as a start would. */
+export async function startLocalAgents(
+  restore: RestoreCluster,
+  objects: ObjectStore,
+  plan: RestorePlan,
+): Promise<string[]> {
+  const { fleet, cluster, mode, say, onProgress } = restore;
+  if (mode === "rollback") return [];
+  const stopped = agentsOfCluster(fleet, cluster).filter(({ api }) => !plan.running.includes(api));
+  const control = await runningControl(fleet);
+  if (control !== undefined) {
+    for (const { name } of stopped) await control.request(`/agents/${name}/start`, { method: "POST" });
+    return stopped.map(({ api }) => api);
+  }
+  for (const { name, node_dir: nodeDir } of stopped) {
+    if (nodeDir === undefined) continue;
+    await prepareDataDir({
+      objects,
+      cluster,
+      nodeDir,
+      bootstrap: true,
+      say: (message, details) => say(`${name}: ${message} ${JSON.stringify(details)}`),
+      onProgress: (progress) => onProgress(name, progress),
+    });
+  }
+  return [];
+}
+
+export function quarantineOf({ node_dir: dir }: FleetAgent, generation: number): string | null {
+  const path = dir === undefined ? undefined : `${dir}.${quarantineName(generation)}`;
+  return path !== undefined && existsSync(path) ? path : null;
+}
+
+async function runningControl({ control }: Fleet): Promise<PatinaClient | undefined> {
+  if (control === undefined) return undefined;
+  const client = new PatinaClient(control, { timeoutMs: CONTROL_WITHIN_MS });
+  return client.request("/agents").then(
+    () => client,
+    () => undefined,
+  );
+}

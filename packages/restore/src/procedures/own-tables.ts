@@ -1,0 +1,107 @@
+/**
+ * Keeps the users' own global tables when the index is rebuilt, since no region could publish them again. The running routers have the
+ * newest rows. The latest checkpoint is read only if it has writes that they lack, so a damaged store does not prevent the rebuild.
+ */
+import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError } from "@patina/base";
+import { includes, isUnreadable, type Manifest, newestGeneration, type ObjectStore, OPENING } from "@patina/checkpoint";
+import { mapLimited } from "@patina/operator";
+import { INDEX_TABLES } from "@patina/placement";
+import { copyTables, createImage, describeImage, parseSchema, schemaAt, type Select, selectIn } from "@patina/database";
+import { newNodeId } from "@patina/system";
+import { revokedSince, tipOf, withRestoredState } from "@patina/backup";
+import { select } from "../rewrite/live-rows.js";
+import type { AskedAgent } from "./agents.js";
+import { testRestorePrefix } from "./checkpoint-store.js";
+import type { OwnTables, RestoreCluster } from "./request.js";
+import { revokedHostsOf, tipsBeyond, witnessAt } from "./tokens.js";
+
+/** Creates the database `path` with those tables, and with an empty index. Throws if a router that runs cannot be read. */
+export async function createWithOwnTables(
+  path: string,
+  { cluster, say }: RestoreCluster,
+  objects: ObjectStore,
+  running: readonly AskedAgent[],
+): Promise<OwnTables> {
+  const revoked = await revokedHostsOf(running, cluster);
+  const shutOut = revokedSince(revoked);
+  const trusted = running.filter(({ node }) => !shutOut.has(node));
+  const atRouters = Math.max(0, ...trusted.map(({ generation }) => generation));
+  const newest = trusted.filter(({ generation }) => generation === atRouters);
+  const routers = [...new Map(newest.map((it) => [it.ownDigest, it])).values()];
+  const stored = await newestGeneration(objects, cluster);
+  const image = new NewImage(path, cluster);
+  const named = new Set<string>();
+  const damage: string[] = [];
+  try {
+    const witnesses = stored === atRouters ? (await mapLimited(newest, async ({ api }) => witnessAt(api))).flat() : [];
+    const tips = stored < atRouters || stored === 0 ? [] : await tipsBeyond(objects, cluster, witnesses);
+    for (const { schema } of tips) for (const { name } of parseSchema(schema.sql).tables) named.add(name);
+    if (tips.length > 0) {
+      const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
+      // After damage, the restore falls back on older checkpoints, which may have rows that the routers have deleted.
+      const isNews = (tip: Manifest): boolean =>
+        [stored, OPENING].includes(tip.generation) && !witnesses.some((witness) => includes(witness, tip));
+      await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (state) => {
+        if (routers.length === 0 || state.branches.map(tipOf).some(isNews)) await image.add(selectIn(state.database));
+      });
+    }
+  } catch (thrown) {
+    if (!isUnreadable(thrown)) throw thrown;
+    damage.push(thrown.message);
+  }
+  // Routers that have missed a restore have rows that it took back, so they count only if nothing else is left.
+  if (stored <= atRouters || !image.exists) for (const router of routers) await addRouter(image, router);
+  if (!image.exists) image.create(await schemaOfFirst(running));
+  const { schema, tables } = describeImage(path);
+  const own = parseSchema(schema.sql).tables.filter(({ name }) => !INDEX_TABLES.includes(name));
+  return {
+    kept: Object.fromEntries(own.map(({ name }) => [name, tables[name]?.rows ?? 0])),
+    lost: [...named].filter((name) => !INDEX_TABLES.includes(name) && !Object.hasOwn(tables, name)),
+    ...(damage[0] === undefined ? {} : { damage: damage[0] }),
+  };
+}
+
+/** Without a copy that may be used, the index still needs its own tables. Empty in a dry run while no router runs. */
+async function schemaOfFirst([router]: readonly AskedAgent[]): Promise<string> {
+  return router === undefined ? "" : schemaAt(selectAt(router));
+}
+
+function selectAt({ api }: AskedAgent): Select {
+  const client = new PatinaClient(api);
+  return async (...query) => select(client, ...query);
+}
+
+async function addRouter(image: NewImage, router: AskedAgent): Promise<void> {
+  try {
+    await image.add(selectAt(router));
+  } catch (cause) {
+    const { code, message } = asAppError(cause);
+    throw new AppError(code, `cannot copy your own tables from ${router.name}: ${message}`, {
+      cause,
+      hint: "Nothing was changed. Run the command again. If that router's database is damaged, stop the router first.",
+    });
+  }
+}
+
+/** Begins with the schema of its first source. The applied versions of all sources then decide. */
+class NewImage {
+  exists = false;
+  readonly #path: string;
+  readonly #cluster: string;
+
+  constructor(path: string, cluster: string) {
+    this.#path = path;
+    this.#cluster = cluster;
+  }
+
+  create(schemaSql: string): void {
+    createImage(this.#path, this.#cluster, schemaSql);
+    this.exists = true;
+  }
+
+  async add(source: Select): Promise<void> {
+    if (!this.exists) this.create(await schemaAt(source));
+    await copyTables(this.#path, { select: source, except: INDEX_TABLES, node: newNodeId() });
+  }
+}

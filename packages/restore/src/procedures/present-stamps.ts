@@ -1,0 +1,90 @@
+/** Keeps times and stamps from the future out of a new generation. */
+import { PatinaClient } from "@patina/api/client";
+import { AppError, messageOf, type RowWrite } from "@patina/base";
+import { type Chain, type ObjectStore, timeOf, UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { API } from "@patina/contract";
+import { mapLimited } from "@patina/operator";
+import { deletionsBeatenIn, restampImage } from "@patina/database";
+import { newNodeId, systemNow } from "@patina/system";
+import { isAhead, type RestoreState, tipOf, withRestoredState } from "@patina/backup";
+import type { AskedAgent } from "./agents.js";
+
+/** Of the agents with such stamps, and of the others. Within each group, agents have each other's writes. */
+const STORING_MAX = 3;
+/** More than clocks differ, and less than time zones do. */
+const AHEAD_MS_MAX = 10 * 60_000;
+
+/** A store whose clock is behind must not make right stamps look early. */
+export async function presentMs(objects: ObjectStore): Promise<number> {
+  return Math.floor(Math.max(await objects.now(), systemNow().wallMs));
+}
+
+/** A time in the future would select the latest checkpoint, with the very mistake that is to be taken back. Throws `bad-request`. */
+export async function refuseFutureTime(objects: ObjectStore, which: string | undefined): Promise<void> {
+  const atMs = which === undefined ? undefined : await timeOf(objects, which);
+  if (atMs === undefined) return;
+  const nowMs = await presentMs(objects);
+  if (atMs - nowMs <= AHEAD_MS_MAX) return;
+  const [at, now] = [atMs, nowMs].map((ms) => new Date(ms).toISOString());
+  throw new AppError("bad-request", `${at} is in the future: it is ${now} now`, {
+    hint: "Nothing was changed. `Z` means UTC, so leave it out for your own time zone. For the newest state, write `latest`.",
+  });
+}
+
+/** Agents that such stamps divide may never count as caught up, and then take no checkpoints on their own. So they are asked for one. */
+export async function storeIfAhead(
+  running: readonly AskedAgent[],
+  nowMs: number,
+  say: (message: string) => void,
+): Promise<void> {
+  const found = await mapLimited(running, async (agent) => {
+    // Busy readers must not keep a region from being restored.
+    const answer = await new PatinaClient(agent.api)
+      .query("SELECT CAST(max(hlc) AS TEXT) FROM _patina_origins")
+      .catch(() => undefined);
+    const hlc = answer?.rows[0]?.[0];
+    return typeof hlc === "string" && isAhead(BigInt(hlc), nowMs) ? [agent] : [];
+  });
+  const ahead = found.flat();
+  if (ahead.length === 0) return;
+  const asked = [ahead, running.filter((agent) => !ahead.includes(agent))].flatMap((group) =>
+    group.slice(0, STORING_MAX),
+  );
+  say("agents have stamps from the future: taking checkpoints of their present data");
+  await mapLimited(asked, async ({ api, name }) => {
+    try {
+      await new PatinaClient(api).call(API.createCheckpoint, { timeoutMs: UPLOAD_MS_MAX });
+    } catch (thrown) {
+      say(`${name} takes none, so rows that only it has are put aside: ${messageOf(thrown)}`);
+    }
+  });
+}
+
+/** Lowers the stamps of `database`, which was restored as `restore` says. False if it has none from the future. */
+export async function bringToPresent(
+  restore: RestoreState,
+  { database, branches }: { readonly database: string; readonly branches: readonly Chain[] },
+  nowMs: number,
+): Promise<boolean> {
+  if (!branches.some((chain) => isAhead(BigInt(tipOf(chain).hlc), nowMs))) return false;
+  restore.say?.("the data has stamps from the future, which are lowered to the present");
+  const deletions = await deletionsOfOthers(restore, database, nowMs);
+  for (const { table, values } of deletions)
+    restore.say?.(
+      `${table} (${Object.values(values).join(", ")}) has such a stamp, and another member has deleted it: it stays deleted`,
+    );
+  restampImage(database, deletions, { node: newNodeId(), wallMs: nowMs });
+  return true;
+}
+
+/** Only the checkpoints of members that have held those stamps back still have these deletions. */
+async function deletionsOfOthers(restore: RestoreState, database: string, nowMs: number): Promise<RowWrite[]> {
+  try {
+    const sound = { ...restore, stampsUntilMs: nowMs, say: () => undefined };
+    return await withRestoredState(sound, (state) => deletionsBeatenIn(database, state.database, nowMs));
+  } catch (thrown) {
+    if (!(thrown instanceof AppError && /^checkpoint-|^disk-full$/.test(thrown.code))) throw thrown;
+    restore.say?.(`cannot look for deletions that such stamps have beaten: ${thrown.message}`);
+    return [];
+  }
+}

@@ -1,0 +1,79 @@
+/** Tells the operator beforehand how the running agents' schema files differ from the schema that a restore brings. */
+import { PatinaClient } from "@patina/api/client";
+import { asAppError } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
+import { mapLimited } from "@patina/operator";
+import { compareFiles, differenceText, hasAppliedSchema, parseSchema, type Schema, trySchema } from "@patina/database";
+import { type AskedAgent, namesOf } from "./agents.js";
+import type { SchemaNote } from "./request.js";
+
+type Verdict = Omit<SchemaNote, "agents">;
+
+interface Restored {
+  readonly database: string;
+  readonly schema: Schema;
+  readonly isApplied: boolean;
+}
+
+/** One note for all agents with the same difference. An agent that cannot be compared never prevents the restore. */
+export async function schemaNotes(
+  database: string,
+  sql: string,
+  running: readonly AskedAgent[],
+): Promise<SchemaNote[]> {
+  const restored = { database, schema: parseSchema(sql), isApplied: hasAppliedSchema(database) };
+  const judged = new Map<string, Verdict | undefined>();
+  const judge = (answer: Answer<typeof API.getSchema>): Verdict | undefined => {
+    const key = JSON.stringify(answer.files ?? answer.hash);
+    if (!judged.has(key)) judged.set(key, verdictOf(answer, restored));
+    return judged.get(key);
+  };
+  const verdicts = await mapLimited(running, async ({ api }) =>
+    new PatinaClient(api)
+      .call(API.getSchema)
+      .then(judge)
+      .catch((thrown: unknown) => warning(`cannot compare the schema files: ${asAppError(thrown).message}`)),
+  );
+  const keys = verdicts.map((verdict) => JSON.stringify(verdict));
+  return verdicts.flatMap((verdict, at) =>
+    verdict === undefined || keys.indexOf(keys[at] ?? "") < at
+      ? []
+      : { agents: namesOf(running.filter((_, other) => keys[other] === keys[at])), ...verdict },
+  );
+}
+
+function verdictOf({ sql: inUse, files }: Answer<typeof API.getSchema>, restored: Restored): Verdict | undefined {
+  const { schema, isApplied, database } = restored;
+  if (files === undefined) return isApplied ? undefined : verdictOfEarlier(schema, parseSchema(inUse));
+  if (files.paths.length === 0 && isApplied) return undefined;
+  if (files.sql === undefined) return warning(`the schema files cannot be read: ${files.error ?? ""}`);
+  const difference = compareFiles(schema, parseSchema(files.sql));
+  const details = differenceText(difference);
+  if (details === "") return undefined;
+  const cause = `the ${files.paths.length === 0 ? "built-in " : ""}schema files ${details}`;
+  if (difference.conflicts.length > 0) return problem(cause);
+  if (isApplied || !difference.fits) return warning(cause);
+  const refusal = trySchema(database, files.sql);
+  if (refusal !== undefined) return problem(`${cause}, but ${refusal}`);
+  return { severity: "note", text: `${cause}. The files replace the restored schema there, and no row is lost` };
+}
+
+function warning(cause: string): Verdict {
+  return { severity: "warning", text: `${cause}. The restored schema is used, and \`patina status\` will warn` };
+}
+
+function problem(cause: string): Verdict {
+  const text = `${cause}. The restored schema is used, and \`patina status\` will fail until the files match it`;
+  return { severity: "problem", text };
+}
+
+/** Agents of 0.4.0 do not show their files, so the schema that they use stands in for those. */
+function verdictOfEarlier(restored: Schema, inUse: Schema): Verdict | undefined {
+  const difference = compareFiles(restored, inUse);
+  if (difference.fits) return undefined;
+  const details = differenceText({ ...difference, adds: [] });
+  return {
+    severity: "problem",
+    text: `agents of 0.4.0 or earlier will NOT START if their schema files ${details}, as their present schema suggests. Upgrade them first`,
+  };
+}

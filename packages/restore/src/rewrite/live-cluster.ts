@@ -1,0 +1,84 @@
+/** Finds the agents that an undo or a replay works with: one for each worker, and one that has the writes of all, to read from. */
+import { setTimeout as delay } from "node:timers/promises";
+import { PatinaClient } from "@patina/api/client";
+import { AppError, type Hlc, must } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
+import { agentsOfCluster, type Fleet, type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
+import { parseSchema, type Schema } from "@patina/database";
+
+export interface LiveCluster {
+  readonly name: string;
+  readonly generation: number;
+  readonly schema: Schema;
+  /** The latest stamp of any agent when the command began. The operator's own clock may be wrong. */
+  readonly began: Hlc;
+  /** Also writes the rows without an owner. */
+  readonly reader: PatinaClient;
+  /** The agents that answer, by worker. */
+  readonly agents: ReadonlyMap<string, PatinaClient>;
+}
+
+type Digest = Answer<typeof API.getDigest>;
+
+interface Answering extends Digest {
+  readonly client: PatinaClient;
+  readonly worker: string;
+}
+
+const CATCH_UP_LOOKS_MAX = 60;
+const LOOK_EVERY_MS = 250;
+
+/** Throws `region-unknown`, `region-unreachable`, `not-ready`, and an agent's refusal of the caller. */
+export async function openLiveCluster(fleet: Fleet, name: string): Promise<LiveCluster> {
+  const asked = (await mapLimited(agentsOfCluster(fleet, name), ask)).flat().filter((it) => it.cluster.name === name);
+  if (asked.length === 0) {
+    throw new AppError("region-unreachable", `no agent of ${name} answers`, {
+      hint: `Start them. If their data is lost, use \`patina region restore --region ${name} --from latest\`.`,
+    });
+  }
+  const generation = Math.max(...asked.map(({ cluster }) => cluster.generation));
+  const agents = asked.filter(({ cluster }) => cluster.generation === generation);
+  const reader = await caughtUp(name, agents);
+  const { sql } = await reader.call(API.getSchema);
+  return {
+    name,
+    generation,
+    schema: parseSchema(sql),
+    began: agents.map(({ hlc }) => BigInt(hlc)).reduce((a, b) => (a > b ? a : b)),
+    reader,
+    agents: new Map(agents.map(({ worker, client }) => [worker, client])),
+  };
+}
+
+async function ask({ api }: FleetAgent): Promise<Answering[]> {
+  const client = new PatinaClient(api);
+  try {
+    const digest = await client.call(API.getDigest);
+    const { worker } = await client.call(API.listHandoffs);
+    return [{ ...digest, client, worker }];
+  } catch (thrown) {
+    if (isUnreachable(thrown) || (thrown instanceof AppError && thrown.code === "not-ready")) return [];
+    throw thrown;
+  }
+}
+
+/** An agent that has not heard of the whole mistake yet would show only a part of the difference. */
+async function caughtUp(name: string, agents: readonly Answering[]): Promise<PatinaClient> {
+  let lack = "";
+  for (let look = 0; look < CATCH_UP_LOOKS_MAX; look++) {
+    const { client, worker } = must(agents[look % agents.length], "an agent");
+    const { holdings } = await client.call(API.getDigest);
+    const { ready } = await client.call(API.getReadiness);
+    const ahead = agents.find((it) =>
+      Object.entries(it.holdings).some(
+        ([origin, head]) => origin.startsWith(it.node) && head > (holdings[origin] ?? 0),
+      ),
+    );
+    if (ready && ahead === undefined) return client;
+    lack = ahead === undefined ? `${worker} is not ready` : `${worker} lacks writes of ${ahead.worker}`;
+    await delay(LOOK_EVERY_MS);
+  }
+  throw new AppError("not-ready", `no agent of ${name} has all its writes: ${lack}`, {
+    hint: "Nothing was changed. Wait until `patina verify` passes, or stop the agents that are cut off.",
+  });
+}

@@ -1,0 +1,171 @@
+/** Reads rows of a running cluster with their exact values and stamps. These are plain queries, so they never hold up an agent's writes. */
+import { errorOf, type PatinaClient } from "@patina/api";
+import { AppError, type SqlValue, valueToJson } from "@patina/base";
+import { encodeKey, quoteName, rowsTable, type TableSchema } from "@patina/database";
+import type { Present } from "@patina/backup";
+
+export type Key = readonly SqlValue[];
+
+/** The keys after one, up to another. A missing end is open. */
+export interface KeyRange {
+  readonly after?: Key | undefined;
+  readonly upTo?: Key | undefined;
+}
+
+const QUERY_SECONDS_MAX = 120;
+/** Their hashes take 400 KB as text. */
+const KEYS_PER_PAGE = 20_000;
+const HASH = "coalesce(_patina_hash, 0)";
+
+/** The columns that are stored, in the schema's order. */
+export function columnsOf({ columns }: TableSchema): string[] {
+  return columns.flatMap(({ name, isGenerated }) => (isGenerated ? [] : [name]));
+}
+
+/** A table with its stamps, under the name that users know. */
+export function stamped({ name }: TableSchema): string {
+  return `${quoteName(rowsTable(name))} AS ${quoteName(name)}`;
+}
+
+/** The hashes of the rows that match `where`, as one JSON array for each range of keys. */
+export async function* hashPages(
+  client: PatinaClient,
+  table: TableSchema,
+  where: string,
+): AsyncGenerator<{ readonly range: KeyRange; readonly hashes: string }> {
+  const key = table.key.map(quoteName);
+  let after: Key | undefined;
+  do {
+    const last = `ORDER BY ${key.join()} LIMIT 1 OFFSET ${KEYS_PER_PAGE - 1}`;
+    const [upTo] = await select(client, key, `${rowsIn(table, { after })} AND ${where} ${last}`, after ?? []);
+    const range = { after, upTo };
+    const all = `(SELECT json_group_array(${HASH}) AS hashes FROM ${rowsIn(table, range)} AND ${where})`;
+    const [[hashes] = []] = await select(client, ["hashes"], all, paramsOf(range));
+    yield { range, hashes: String(hashes) };
+    after = upTo;
+  } while (after !== undefined);
+}
+
+/** `hashes` is a JSON array. */
+export async function keysWithHashes(
+  client: PatinaClient,
+  table: TableSchema,
+  range: KeyRange,
+  hashes: string,
+): Promise<SqlValue[][]> {
+  const from = `${rowsIn(table, range)} AND ${HASH} IN (SELECT value FROM json_each(?))`;
+  return select(client, table.key.map(quoteName), from, [...paramsOf(range), hashes]);
+}
+
+function rowsIn(table: TableSchema, { after, upTo }: KeyRange): string {
+  const [key, values] = [table.key.map(quoteName).join(), table.key.map(() => "?").join()];
+  const ends = [after && `(${key}) > (${values})`, upTo && `(${key}) <= (${values})`];
+  return `${stamped(table)} WHERE ${ends.map((end) => end ?? "1").join(" AND ")}`;
+}
+
+function paramsOf({ after = [], upTo = [] }: KeyRange): Key {
+  return [...after, ...upTo];
+}
+
+/** The state of each of these rows, in their order. */
+export async function presentRows(client: PatinaClient, table: TableSchema, keys: readonly Key[]): Promise<Present[]> {
+  const present = keys.map((): Present => ({ values: undefined, stamp: undefined }));
+  const listed = keys.map((key, i) => `(${i},${key.map(() => "?").join()})`);
+  const matches = table.key.map((name, i) => `t.${quoteName(name)} = k.column${i + 2}`).join(" AND ");
+  const rows = await select(
+    client,
+    ["k.column1", "_patina_hlc", "_patina_epoch", ...columnsOf(table).map((name) => `t.${quoteName(name)}`)],
+    `(VALUES ${listed.join()}) AS k CROSS JOIN ${quoteName(rowsTable(table.name))} AS t ON ${matches}`,
+    keys.flat(),
+  );
+  const tombstones = rows.length === keys.length ? [] : await tombstonesOf(client, table, keys);
+  for (const [i, hlc, epoch, ...values] of [...tombstones, ...rows]) {
+    const stamp = { hlc: hlc as bigint, epoch: Number(epoch) };
+    present[Number(i)] = { values: values.length === 0 ? undefined : values, stamp };
+  }
+  return present;
+}
+
+async function tombstonesOf(client: PatinaClient, table: TableSchema, keys: readonly Key[]): Promise<SqlValue[][]> {
+  const listed = keys.map((key, i) => `(${i},x'${Buffer.from(encodeKey(key)).toString("hex")}')`);
+  const from = `(VALUES ${listed.join()}) CROSS JOIN _patina_tombstones ON tbl = ? AND key = column2`;
+  return select(client, ["column1", "hlc", "epoch"], from, [table.name]);
+}
+
+/** The notes about a table's machines that moved between regions, by id. */
+export async function moveNotes(client: PatinaClient, table: TableSchema): Promise<Map<string, string>> {
+  return new Map((await selectMoves(client, ["id", "note"], "WHERE tbl = ?", [table.name])) as [string, string][]);
+}
+
+/** When each of these notes was written, in Unix ms. */
+export async function moveTimes(client: PatinaClient, table: TableSchema): Promise<Map<string, number>> {
+  const rows = await selectMoves(client, ["id", "at"], "WHERE tbl = ?", [table.name]);
+  return new Map(rows.map(([id, at]) => [String(id), Number(at)]));
+}
+
+/** When a machine last moved from or to this region, in Unix ms; 0 if none ever did. */
+export async function lastMoveMs(client: PatinaClient): Promise<number> {
+  const [row] = await selectMoves(client, ["at"], "ORDER BY at DESC LIMIT 1", []);
+  return Number(row?.[0] ?? 0);
+}
+
+async function selectMoves(
+  client: PatinaClient,
+  columns: readonly string[],
+  rest: string,
+  params: Key,
+): Promise<SqlValue[][]> {
+  return selectOwn(client, "_patina_moves", { columns, rest, params });
+}
+
+/** The registrars that have not gone silent. */
+export async function runningRegistrars(client: PatinaClient): Promise<[worker: string, source: string][]> {
+  const query = { columns: ["worker", "source"], rest: "WHERE lapsed = 0", params: [] };
+  return (await selectOwn(client, "_patina_registrars", query)) as [string, string][];
+}
+
+/** From one of the engine's own tables. */
+async function selectOwn(
+  client: PatinaClient,
+  table: string,
+  { columns, rest, params }: { readonly columns: readonly string[]; readonly rest: string; readonly params: Key },
+): Promise<SqlValue[][]> {
+  return select(client, columns, `${rowsTable(table)} ${rest}`, params);
+}
+
+/** JSON cannot tell 1 from 1.0, or a large integer from text. So integers and text travel with a letter before them. */
+export async function select(
+  client: PatinaClient,
+  columns: readonly string[],
+  from: string,
+  params: Key,
+): Promise<SqlValue[][]> {
+  const cells = columns.map(
+    (it) => `CASE typeof(${it}) WHEN 'text' THEN 't' || ${it} WHEN 'integer' THEN 'i' || ${it} ELSE ${it} END`,
+  );
+  const body = [
+    `SELECT ${cells.join()} FROM ${from}`,
+    params.map((it) => (typeof it === "bigint" ? it : valueToJson(it))),
+  ];
+  const request = { method: "POST", body, timeoutMs: QUERY_SECONDS_MAX * 1000 } as const;
+  const rows: SqlValue[][] = [];
+  let isWhole = false;
+  for await (const event of client.events(`/v1/queries?timeout=${QUERY_SECONDS_MAX}`, request)) {
+    if (event["row"] !== undefined) rows.push((event["row"] as [number, Cell[]])[1].map(valueOf));
+    if (event["error"] !== undefined) throw errorOf({ ...event, detail: event["error"] }, "the query failed");
+    isWhole = event["eoq"] !== undefined;
+  }
+  if (isWhole) return rows;
+  throw new AppError("agent-unreachable", `${client.url} broke off in the middle of its answer`, {
+    hint: "Nothing was changed. Run the command again.",
+  });
+}
+
+type Cell = ReturnType<typeof valueToJson>;
+
+function valueOf(cell: Cell): SqlValue {
+  if (Array.isArray(cell)) return Buffer.from(cell);
+  if (typeof cell !== "string") return cell;
+  if (cell.startsWith("t")) return cell.slice(1);
+  return cell.startsWith("i") ? BigInt(cell.slice(1)) : Number(cell); // An infinity.
+}

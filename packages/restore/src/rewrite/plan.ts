@@ -1,0 +1,155 @@
+/**
+ * The rows that an undo or a replay writes or leaves alone. They wait in a temporary database, so that a million need little memory,
+ * and a killed command leaves no file.
+ */
+import { type Hlc, must, type SqlValue, valueToJson } from "@patina/base";
+import { Database, type PreparedStatement } from "@patina/sqlite";
+import { decodeKey, encodeKey, isSameValue, type TableSchema } from "@patina/database";
+import { type Action, ACTIONS, type LeftBecause } from "@patina/backup";
+import { columnsOf, type Key } from "./live-rows.js";
+
+export type Outcome = Action | LeftBecause;
+
+export interface PlannedRow {
+  readonly key: Key;
+  readonly outcome: Outcome;
+  readonly owner: string | undefined;
+  readonly present: readonly SqlValue[] | undefined;
+  readonly wanted: readonly SqlValue[] | undefined;
+  readonly unlessAfter?: Hlc;
+  readonly detail?: string;
+}
+
+/** The rows of one table that one worker writes. `owner` is empty for rows without one. */
+export interface Share {
+  readonly table: TableSchema;
+  readonly owner: string;
+  readonly rows: number;
+}
+
+export interface WaitingRow {
+  readonly seq: number;
+  readonly outcome: Action;
+  readonly bytes: Buffer;
+  readonly unlessAfter: string;
+}
+
+type Json = Readonly<Record<string, ReturnType<typeof valueToJson>>>;
+
+export interface ShownRow {
+  readonly table: string;
+  readonly key: Json;
+  readonly outcome: Outcome;
+  readonly owner: string | null;
+  /** The columns that differ; null where the row does not exist. */
+  readonly present: Json | null;
+  readonly wanted: Json | null;
+  readonly detail: string | null;
+}
+
+export interface Difference {
+  readonly counts: readonly { readonly table: string; readonly outcome: Outcome; readonly rows: number }[];
+  /** The first rows of each count. */
+  readonly shown: readonly ShownRow[];
+  /** Rows to insert, update or delete. */
+  readonly changes: number;
+  /** Rows that should have been written, and could not. */
+  readonly unwritten: number;
+}
+
+interface Stored extends Pick<ShownRow, "outcome" | "detail"> {
+  readonly owner: string;
+  readonly key: Buffer;
+  readonly present: Buffer | null;
+  readonly wanted: Buffer | null;
+}
+
+const TO_WRITE = "outcome IN ('insert', 'update', 'delete')";
+
+export class Plan {
+  readonly #db = new Database("");
+  readonly #tables = new Map<string, TableSchema>();
+  readonly #add: PreparedStatement;
+
+  constructor() {
+    this.#db.exec(`BEGIN;
+      CREATE TABLE rows (seq INTEGER PRIMARY KEY, tbl, owner, outcome, detail, unless_after, key, present, wanted);
+      CREATE INDEX by_share ON rows (tbl, owner)`);
+    this.#add = this.#db.prepare("INSERT INTO rows VALUES (NULL, ?, ?, ?, ?, ?, ?, ?, ?)");
+  }
+
+  add(table: TableSchema, { key, outcome, owner = "", present, wanted, unlessAfter = 0n, detail }: PlannedRow): void {
+    this.#tables.set(table.name, table);
+    const states = [key, present, wanted].map((values) => (values === undefined ? null : encodeKey(values)));
+    this.#add.run(table.name, owner, outcome, detail ?? null, String(unlessAfter), ...states);
+  }
+
+  shares(): Share[] {
+    const count = this.#db.prepare<[string], Omit<Share, "table">>(
+      `SELECT owner, count(*) AS rows FROM rows WHERE tbl = ? AND ${TO_WRITE} GROUP BY owner`,
+    );
+    return [...this.#tables.values()].flatMap((table) => count.all(table.name).map((it) => ({ table, ...it })));
+  }
+
+  /** The next rows of a share: at least one, if any is left. */
+  next({ table, owner }: Share, afterSeq: number, rowsMax: number, bytesMax: number): WaitingRow[] {
+    const waiting = this.#db.prepare<unknown[], WaitingRow>(
+      `SELECT seq, outcome, coalesce(wanted, present) AS bytes, unless_after AS unlessAfter FROM rows
+       WHERE tbl = ? AND owner = ? AND seq > ? AND ${TO_WRITE} ORDER BY seq LIMIT ?`,
+    );
+    const rows: WaitingRow[] = [];
+    let bytes = 0;
+    for (const row of waiting.iterate(table.name, owner, afterSeq, rowsMax)) {
+      rows.push(row);
+      bytes += row.bytes.length;
+      if (bytes >= bytesMax) break;
+    }
+    return rows;
+  }
+
+  leave(seq: number, why: LeftBecause, detail: string | undefined): void {
+    this.#db.prepare("UPDATE rows SET outcome = ?, detail = ? WHERE seq = ?").run(why, detail ?? null, seq);
+  }
+
+  leaveRest({ table, owner }: Share, afterSeq: number, why: LeftBecause, detail: string): void {
+    this.#db
+      .prepare(`UPDATE rows SET outcome = ?, detail = ? WHERE tbl = ? AND owner = ? AND seq > ? AND ${TO_WRITE}`)
+      .run(why, detail, table.name, owner, afterSeq);
+  }
+
+  difference(shownMax: number): Difference {
+    const counts = this.#db
+      .prepare(`SELECT tbl AS "table", outcome, count(*) AS rows FROM rows NOT INDEXED GROUP BY 1, 2`)
+      .all() as Difference["counts"];
+    const first = this.#db.prepare<unknown[], Stored>("SELECT * FROM rows WHERE tbl = ? AND outcome = ? LIMIT ?");
+    const shown = counts.flatMap(({ table, outcome }) =>
+      first.all(table, outcome, shownMax).map((row) => shownRow(must(this.#tables.get(table), "a table"), row)),
+    );
+    const sum = (outcomes: readonly Outcome[]): number =>
+      counts.reduce((total, { outcome, rows }) => total + (outcomes.includes(outcome) ? rows : 0), 0);
+    return { counts, shown, changes: sum(ACTIONS), unwritten: sum(["owner-absent", "refused"]) };
+  }
+
+  close(): void {
+    this.#db.close();
+  }
+}
+
+function shownRow(table: TableSchema, row: Stored): ShownRow {
+  const decoded = (bytes: Buffer): SqlValue[] => decodeKey(bytes, bytes.length);
+  const [present, wanted] = [row.present && decoded(row.present), row.wanted && decoded(row.wanted)];
+  const named = (names: readonly string[], values: Key) =>
+    names.map((name, i) => [name, valueToJson(values[i] ?? null)] as const);
+  const differs = (i: number): boolean => !present || !wanted || !isSameValue(present[i] ?? null, wanted[i] ?? null);
+  const differing = (values: Key): Json =>
+    Object.fromEntries(named(columnsOf(table), values).filter((_, i) => differs(i)));
+  return {
+    table: table.name,
+    key: Object.fromEntries(named(table.key, decoded(row.key))),
+    outcome: row.outcome,
+    owner: row.owner === "" ? null : row.owner,
+    present: present && differing(present),
+    wanted: wanted && differing(wanted),
+    detail: row.detail,
+  };
+}

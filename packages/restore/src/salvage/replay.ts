@@ -1,0 +1,172 @@
+/** Counts salvaged rows, and writes them again. Members save the same rows, so a temporary database keeps one of each. */
+import { toValues } from "@patina/api";
+import { AppError, originNode } from "@patina/base";
+import type { MoveNote } from "@patina/endpoints";
+import { MOVE_NOTES_FOR_MS } from "@patina/moves";
+import type { Fleet } from "@patina/operator";
+import { Database } from "@patina/sqlite";
+import type { SalvagedRow, TableSchema } from "@patina/database";
+import type { WantedRow, WantedTable } from "../rewrite/compare.js";
+import { ACTIONS, endOfMs } from "@patina/backup";
+import { type LiveCluster, openLiveCluster } from "../rewrite/live-cluster.js";
+import { columnsOf, lastMoveMs, moveNotes, moveTimes } from "../rewrite/live-rows.js";
+import type { Difference } from "../rewrite/plan.js";
+import { rewrite, type RewriteOptions } from "../rewrite/rewrite.js";
+import type { RowFilter } from "./filter.js";
+import { rowsOf, type Source } from "./sources.js";
+
+export interface SalvageCount {
+  readonly table: string;
+  readonly node: string;
+  readonly rows: number;
+  readonly deleted: number;
+}
+
+export interface Replay extends RewriteOptions {
+  readonly fleet: Fleet;
+  readonly cluster: string;
+  readonly sources: readonly Source[];
+  readonly filter: RowFilter;
+  readonly ignoresOldMoves?: boolean;
+}
+
+export interface Replayed extends Difference {
+  /** The different rows that passed the filter. */
+  readonly rows: number;
+  /** The files that have nothing more to give: each row is in the cluster, or has lost to a newer write. */
+  readonly finished: readonly Source[];
+}
+
+/** A row returns from its copy before its move is closed, and within this time after that was decided. */
+const COPIED_WITHIN_MS = 30_000;
+
+export async function countSalvage(sources: readonly Source[], filter: RowFilter): Promise<SalvageCount[]> {
+  const db = new Database("").exec("BEGIN; CREATE TABLE rows (id PRIMARY KEY, tbl, node, deleted, at) WITHOUT ROWID");
+  try {
+    const add = db.prepare("INSERT OR IGNORE INTO rows VALUES (?, ?, ?, ?, ?)");
+    await readAll(sources, filter, ({ origin, version, table, values, deleted, at }) => {
+      add.run(JSON.stringify([origin, version, table, values]), table, originNode(origin), deleted ? 1 : 0, at);
+    });
+    const sql = `SELECT tbl AS "table", node, count(*) AS rows, sum(deleted) AS deleted FROM rows GROUP BY 1, 2 ORDER BY min(at)`;
+    return db.prepare<[], SalvageCount>(sql).all();
+  } finally {
+    db.close();
+  }
+}
+
+/** Reads all files before it writes, and throws only before the first write. */
+export async function replaySalvage(replay: Replay): Promise<Replayed> {
+  const cluster = await openLiveCluster(replay.fleet, replay.cluster);
+  const db = new Database("");
+  try {
+    const whole = await gather(db, cluster, replay);
+    const counts = new Map(db.prepare<[], [string, number]>("SELECT tbl, count(*) FROM rows GROUP BY 1").raw().all());
+    const tables = cluster.schema.tables.filter(({ name }) => counts.has(name));
+    await checkMovesKnown(db, cluster, replay);
+    const wanted = await Promise.all(tables.map(async (table) => wantedOf(db, cluster, table)));
+    const difference = await rewrite(cluster, wanted, replay);
+    const rows = [...counts.values()].reduce((a, b) => a + b, 0);
+    return { rows, ...difference, finished: replay.mayWrite && difference.unwritten === 0 ? whole : [] };
+  } finally {
+    db.close();
+  }
+}
+
+/** Keeps the latest state of each row, and returns the files of which the filter left nothing out. */
+async function gather(db: Database, cluster: LiveCluster, { sources, filter, say }: Replay): Promise<Source[]> {
+  db.exec("BEGIN; CREATE TABLE rows (tbl, key, epoch, at, version, row, PRIMARY KEY (tbl, key))");
+  // Files of earlier releases have no epoch. Then the time alone decides.
+  const add = db.prepare(`INSERT INTO rows VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
+    SET epoch = excluded.epoch, at = excluded.at, version = excluded.version, row = excluded.row
+    WHERE (coalesce(excluded.epoch - epoch, 0), excluded.at, excluded.version) >= (0, at, version)`);
+  const tables = new Map(
+    cluster.schema.tables.map((it) => [it.name, { key: it.key, columns: new Set(columnsOf(it)) }]),
+  );
+  const removed = new Set<string>();
+  const hint =
+    "Nothing was changed. Bring the table back with `patina schema apply FILE --region REGION`, or name the others with --table.";
+  const whole = await readAll(sources, filter, (row) => {
+    const table = tables.get(row.table);
+    if (table === undefined) throw new AppError("table-unknown", `${cluster.name} has no table ${row.table}`, { hint });
+    const key = table.key.map((name) => row.values[name] ?? null);
+    if (key.includes(null))
+      throw new AppError("bad-request", `a row of ${row.table} lacks its key (${table.key.join(", ")})`, { hint });
+    for (const name of Object.keys(row.values)) if (!table.columns.has(name)) removed.add(`${row.table}.${name}`);
+    add.run(row.table, JSON.stringify(key), row.epoch ?? null, Date.parse(row.at), row.version, JSON.stringify(row));
+  });
+  for (const name of removed) say(`left out: ${name} is no longer in the schema`);
+  for (const name of filter.tables)
+    if (!tables.has(name)) say(`--table ${name} selects nothing: ${cluster.name} has no such table`);
+  if (filter.hasUndecided)
+    say(
+      "left out: deletions so old that their writer and time are unknown. --dry-run without these filters shows them",
+    );
+  const [unknown] = filter.unknownWriters;
+  if (unknown === undefined || sources.length === 0) return whole;
+  throw new AppError(
+    "bad-request",
+    `${unknown} is neither a worker of ${cluster.name} nor the writer of a salvaged row`,
+    {
+      hint: "Nothing was changed. `patina salvage list --region REGION` shows the writers.",
+    },
+  );
+}
+
+async function readAll(
+  sources: readonly Source[],
+  filter: RowFilter,
+  take: (row: SalvagedRow) => void,
+): Promise<Source[]> {
+  const isWhole = new Map<string, boolean>();
+  const idOf = (source: Source): string => (typeof source === "string" ? source : source.id);
+  for (const source of sources) {
+    if (isWhole.has(idOf(source))) continue;
+    isWhole.set(idOf(source), true);
+    for await (const row of rowsOf(source)) {
+      if (filter.passes(row)) take(row);
+      else isWhole.set(idOf(source), false);
+    }
+  }
+  return sources.filter((source) => isWhole.get(idOf(source)) === true);
+}
+
+/** Without its note, a machine that has moved away since would be written again. */
+async function checkMovesKnown(db: Database, { name, reader, schema }: LiveCluster, replay: Replay): Promise<void> {
+  if (replay.ignoresOldMoves === true) return;
+  const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
+  const older = db.prepare("SELECT 1 FROM rows WHERE tbl = ? AND at < ? AND NOT (row ->> 'deleted')");
+  const movable = schema.tables.filter(({ key, appColumn }) => key.join() === "id" && appColumn !== undefined);
+  if (movable.every((table) => older.get(table.name, knownSinceMs) === undefined)) return;
+  const why = `${name} may have forgotten moves of machines between regions from before ${new Date(knownSinceMs).toISOString()}`;
+  const hint =
+    "A replay would list such a machine twice. Check the rows to insert with --dry-run, and add --ignore-old-moves.";
+  if (replay.mayWrite) throw new AppError("moves-forgotten", why, { hint });
+  replay.say(`${why}. ${hint}`);
+}
+
+async function wantedOf(db: Database, { name, reader }: LiveCluster, table: TableSchema): Promise<WantedTable> {
+  const [texts, times] = await Promise.all([moveNotes(reader, table), moveTimes(reader, table)]);
+  const copies = new Map<string, number>();
+  for (const [id, text] of texts) {
+    const { copied } = JSON.parse(text) as MoveNote;
+    if (copied !== undefined) copies.set(id, Math.min(times.get(id) ?? 0, copied + COPIED_WITHIN_MS));
+  }
+  const salvagedMs = db.prepare<[string, string], number>("SELECT at FROM rows WHERE tbl = ? AND key = ?").pluck();
+  const isLaterMove = (id: string, text: string): boolean => {
+    const { state, region, life = 0 } = JSON.parse(text) as MoveNote;
+    // A note that names its own region has freed the id, after the machine had moved away and ended.
+    return state === "gone" || (region === name && life > (salvagedMs.get(table.name, JSON.stringify([id])) ?? life));
+  };
+  return { table, rows: latestRows(db, table, copies), actions: ACTIONS, mayHandOver: true, isLaterMove };
+}
+
+/** `copies`: when a restore wrote a row from the copy of its move. That write is late, but its values are older than the salvaged ones. */
+function* latestRows(db: Database, table: TableSchema, copies: ReadonlyMap<string, number>): Generator<WantedRow> {
+  for (const text of db.prepare<[string], string>("SELECT row FROM rows WHERE tbl = ?").pluck().iterate(table.name)) {
+    const { values: json, deleted, at, epoch } = JSON.parse(text) as SalvagedRow;
+    const values = toValues(json);
+    const key = table.key.map((name) => values[name] ?? null);
+    const bounds = { until: endOfMs(Math.max(Date.parse(at), copies.get(String(key[0])) ?? 0)), epoch };
+    yield { key, values: deleted ? undefined : values, bounds };
+  }
+}

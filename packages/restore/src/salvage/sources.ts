@@ -1,0 +1,100 @@
+/** Reads salvage files, on this host or through the agents that have them. */
+import { createReadStream } from "node:fs";
+import { deadlineSignal, errorOf, linesOf, type SalvageFile } from "@patina/api";
+import { authorizedFetch, PatinaClient } from "@patina/api/client";
+import { AppError, asAppError, messageOf } from "@patina/base";
+import { API } from "@patina/contract";
+import { type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
+import type { SalvagedRow } from "@patina/database";
+import { openText } from "@patina/system";
+import { z } from "zod";
+
+export interface HeldFile extends SalvageFile {
+  readonly agent: FleetAgent;
+}
+
+/** A path on this host, or an agent's file. */
+export type Source = string | HeldFile;
+
+/** JSON needs up to six bytes for one byte of a row. */
+const LINE_BYTES_MAX = 8 << 20;
+/** The agent reads each new file once, for its id. */
+const LIST_WITHIN_MS = 30_000;
+const READ_WITHIN_MS = 3_600_000;
+const HINT = "Give salvage files as agents wrote them, or give --region and no file.";
+
+const salvagedRow = z.object({
+  table: z.string(),
+  values: z.record(z.string(), z.unknown()),
+  deleted: z.boolean().optional(),
+  origin: z.string(),
+  version: z.number().optional(),
+  epoch: z.number().optional(),
+  at: z.string().refine((text) => Date.parse(text) >= 0),
+});
+
+/** `silent` names the agents that could not be asked, with the reason. Throws an agent's refusal of the caller. */
+export async function heldFiles(agents: readonly FleetAgent[]): Promise<{ files: HeldFile[]; silent: string[] }> {
+  const silent: string[] = [];
+  const lists = await mapLimited(agents, async (agent) => {
+    try {
+      const client = new PatinaClient(agent.api, { timeoutMs: LIST_WITHIN_MS });
+      const { files } = await client.call(API.listSalvage);
+      return files.map((file) => ({ ...file, agent }));
+    } catch (thrown) {
+      if (!isUnreachable(thrown)) throw thrown;
+      silent.push(`${agent.name} does not answer, and may have salvage files`);
+      return [];
+    }
+  });
+  return { files: lists.flat(), silent };
+}
+
+export async function dismissFile({ agent, id }: HeldFile): Promise<void> {
+  await new PatinaClient(agent.api).call(API.dismissSalvage, { path: { id } });
+}
+
+/** Throws `bad-request` with the place of a line that is not a salvaged row. */
+export async function* rowsOf(source: Source): AsyncGenerator<SalvagedRow> {
+  const name = typeof source === "string" ? source : `${source.agent.name}:${source.path}`;
+  let line = 0;
+  for await (const text of textLines(source, name)) {
+    line++;
+    if (text.trim() !== "") yield parseLine(text, `${name}:${line}`);
+  }
+}
+
+async function* textLines(source: Source, name: string): AsyncGenerator<string> {
+  const utf8 = new TextDecoder("utf-8", { fatal: true });
+  try {
+    const { chunks } = await openText(typeof source === "string" ? createReadStream(source) : download(source));
+    for await (const lines of linesOf(chunks, LINE_BYTES_MAX)) yield* lines.map(({ bytes }) => utf8.decode(bytes));
+  } catch (cause) {
+    const code = typeof source === "string" ? "bad-request" : asAppError(cause, "agent-unreachable").code;
+    const hint = typeof source === "string" ? HINT : "Nothing was changed. Run the command again.";
+    throw new AppError(code, `cannot read ${name}: ${messageOf(cause)}`, { cause, hint });
+  }
+}
+
+async function* download({ agent, id, bytes }: HeldFile): AsyncGenerator<Uint8Array> {
+  const response = await authorizedFetch(`${new PatinaClient(agent.api).url}/v1/salvage/${id}`, {
+    signal: deadlineSignal(READ_WITHIN_MS),
+  });
+  if (!response.ok) throw errorOf(await response.json(), `it answered ${response.status}`);
+  let read = 0;
+  for await (const chunk of response.body as AsyncIterable<Uint8Array>) {
+    read += chunk.length;
+    yield chunk;
+  }
+  if (read !== bytes) throw new Error(`got ${read} of its ${bytes} bytes`);
+}
+
+function parseLine(text: string, where: string): SalvagedRow {
+  try {
+    const row: unknown = JSON.parse(text);
+    if (salvagedRow.safeParse(row).success) return row as SalvagedRow;
+    throw new Error("not a salvaged row");
+  } catch (cause) {
+    throw new AppError("bad-request", `${where}: ${messageOf(cause)}`, { cause, hint: HINT });
+  }
+}

@@ -1,0 +1,228 @@
+/**
+ * Moves a running fleet to another store or key. One write decides: the mark in the former store. Before it, the fleet has not changed.
+ * After it, nobody opens the former store, and the same request finishes the work. The stores themselves show how far a run has come.
+ */
+import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError } from "@patina/base";
+import {
+  arrivalAt,
+  type Claimant,
+  type Copied,
+  hasCheckpoints,
+  type KeyRing,
+  listAllCheckpoints,
+  markMoved,
+  markOf,
+  movedError,
+  type ObjectStore,
+  openObjectStore,
+  recordArrival,
+  StoreCopy,
+  standingOf,
+  foreignStore,
+  textOfKeyRing,
+  unfinishedMove,
+  verifyCheckpoint,
+} from "@patina/checkpoint";
+import { API } from "@patina/contract";
+import { type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
+import { newBytes, systemNow } from "@patina/system";
+import { whyNotReady, whyUnfit } from "./move-readiness.js";
+import { openStore } from "@patina/backup";
+import { type RunningHost, surveyFleet } from "./survey.js";
+
+/** The agent asks two stores meanwhile. */
+const STEP_WITHIN_MS = 60_000;
+const OPEN = { wallMs: () => systemNow().wallMs };
+
+export interface StoreAccess {
+  readonly url: string;
+  readonly ring: KeyRing | undefined;
+}
+
+export interface MoveStore {
+  readonly fleet: Fleet;
+  readonly from: StoreAccess;
+  readonly to: StoreAccess;
+  /** Regions that the fleet has had. Their checkpoints move too. */
+  readonly retired: readonly string[];
+  readonly claimantOf: (cluster: string) => Claimant;
+  /** Leaves hosts behind that may run, but do not answer. */
+  readonly isForced: boolean;
+  readonly say: (message: string) => void;
+  readonly onProgress?: (done: number, total: number) => void;
+}
+
+export interface LeftBehind {
+  readonly name: string;
+  readonly reason: string;
+  readonly isRunning: boolean;
+}
+
+/** Ends with a new store that has everything, and agents that wait for `switchAgents`. Undefined if an earlier run has come so far. */
+export async function fillNewStore(move: MoveStore): Promise<Copied | undefined> {
+  const { fleet, from, to, say } = move;
+  const [former, next] = [openObjectStore(from.url, OPEN), openObjectStore(to.url, OPEN)];
+  const mark = await markOf(former);
+  if (mark?.to !== undefined && mark.to !== next.url) throw movedError(former, mark);
+  const destination = { url: next.url, arrival: await arrivalAt(next), hasCheckpoints: await hasCheckpoints(next) };
+  const unfit = whyUnfit(destination, former.url, mark !== undefined);
+  if (unfit !== undefined) throw unfit;
+  if (destination.arrival.state === "done") return undefined;
+
+  const source = await openStore({ store: from.url, ring: from.ring }, { mayBeFormer: true });
+  const target = await openStore({ store: to.url, ring: to.ring }, { mayBeFormer: true });
+  const copy = new StoreCopy(source, target);
+  if (mark === undefined) {
+    say("asking the agents");
+    const running = await readyAgents(move, source);
+    await refuseForeign(move, source, running);
+    await refuseSameStore(former, next);
+    await recordArrival(next, "begun", former.url);
+    await checkAccess(running, to, target); // Wrong credentials should not cost a whole copy.
+    say(`copying ${former.url} to ${next.url}`);
+    await copy.pass(move.onProgress);
+    say("reading each cluster's newest checkpoint from the new store");
+    await refuseDamaged(move, await openStore({ store: to.url, ring: to.ring }));
+    await copy.pass(); // Checkpoints pause for the last pass, so little should be left for it.
+    say("checking each agent's access");
+    await checkAccess(await readyAgents(move, source), to, target);
+  }
+  say(`marking ${former.url} as moved`);
+  await markMoved(former, next.url);
+  // An agent that does not pause loses only its next deltas, whose rows the members have. `switchAgents` reports it.
+  await mapLimited((await surveyFleet(fleet)).running, async (host) => step(host, "pause", to).catch(asAppError));
+  say("copying the last checkpoints");
+  await copy.pass();
+  await recordArrival(next, "done", former.url);
+  return copy.copied;
+}
+
+/** Also for hosts that were absent from an earlier run. */
+export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ switched: number; left: LeftBehind[] }> {
+  const { running, silent } = await surveyFleet(fleet);
+  const behind = running.filter(({ store }) => store !== undefined && store !== to.url);
+  const next = openObjectStore(to.url, OPEN);
+  if (behind.length > 0 || (await arrivalAt(next)).state === "begun") await restoreDoneRecord(next);
+  const failed = await mapLimited(behind, async (host): Promise<LeftBehind[]> => {
+    const outcome = await step(host, "switch", to).catch(asAppError);
+    return outcome instanceof AppError ? [{ name: host.name, reason: outcome.message, isRunning: true }] : [];
+  });
+  const absent = silent.map(({ name, reason, isAlive }) => ({ name, reason, isRunning: isAlive }));
+  return { switched: behind.length - failed.flat().length, left: [...failed.flat(), ...absent] };
+}
+
+/** An expiry rule may have taken the record before an absent host returns. */
+async function restoreDoneRecord(next: ObjectStore): Promise<void> {
+  const [arrival, mark] = [await arrivalAt(next), await markOf(next)];
+  if (mark !== undefined) throw movedError(next, mark);
+  if (arrival.state === "done") return;
+  if (arrival.state === "none" && !(await hasCheckpoints(next))) {
+    throw new AppError(
+      "store-differs",
+      `the fleet's directory names ${next.url}, which is empty, and agents use another store`,
+      {
+        hint: "Name the agents' store with `patina fleet init --checkpoints URL`, and run this command again.",
+      },
+    );
+  }
+  const isUnmarked = arrival.from !== undefined && (await markOf(openObjectStore(arrival.from, OPEN))) === undefined;
+  if (isUnmarked) throw unfinishedMove(next, arrival);
+  await recordArrival(next, "done", arrival.from ?? "");
+}
+
+/** Throws unless all running agents can switch, and use the store that is copied. */
+async function readyAgents({ fleet, from, isForced }: MoveStore, source: ObjectStore): Promise<RunningHost[]> {
+  const survey = await surveyFleet(fleet);
+  const notReady = whyNotReady(survey, isForced);
+  if (notReady !== undefined) throw notReady;
+  const running = survey.running.filter(({ store }) => store !== undefined);
+  await mapLimited(
+    running.filter(({ store }) => store !== from.url),
+    async ({ name, api, store }) => {
+      const { key } = await new PatinaClient(api, { timeoutMs: STEP_WITHIN_MS }).call(API.probeStore);
+      if ((await source.head(key)) !== undefined) return;
+      throw new AppError("store-differs", `${name} uses ${store}, but the fleet's directory says ${from.url}`, {
+        hint: "If the agents are right, correct the directory first: `patina fleet init --checkpoints URL`, with --checkpoint-key for their key.",
+      });
+    },
+  );
+  return running;
+}
+
+/** The mark stops every cluster in the store, so all must be this fleet's. */
+async function refuseForeign(move: MoveStore, source: ObjectStore, running: readonly RunningHost[]): Promise<void> {
+  for (const cluster of (await listAllCheckpoints(source)).keys()) {
+    if (move.retired.includes(cluster)) continue;
+    if (!clustersOf(move.fleet).includes(cluster)) {
+      throw new AppError(
+        "store-foreign",
+        `${source.url} has checkpoints of ${cluster}, which this fleet does not know`,
+        {
+          hint: "Another fleet may use this store, and the move would stop its checkpoints. If not, delete that cluster's folder under v1/.",
+        },
+      );
+    }
+    const { authorities, nodes } = move.claimantOf(cluster);
+    const members = running.flatMap((host) => (host.cluster === cluster ? host.node : []));
+    const standing = await standingOf(source, cluster, { authorities, nodes: [...nodes, ...members] });
+    if (standing !== "own") throw foreignStore(source, cluster);
+  }
+}
+
+/** Two URLs of one empty store look like two stores. */
+async function refuseSameStore(former: ObjectStore, next: ObjectStore): Promise<void> {
+  if (await hasCheckpoints(former)) return;
+  const key = `moves/probe-${Buffer.from(newBytes(8)).toString("hex")}.json`;
+  await next.putIfAbsent(key, Buffer.from('{"fmt":1}'));
+  if ((await former.head(key)) === undefined) return;
+  throw new AppError("store-differs", `${next.url} is the same store as ${former.url}`, {
+    hint: "Move to an empty bucket or prefix.",
+  });
+}
+
+/** Each agent writes an object with its own credentials and the new key, and the command reads it. */
+async function checkAccess(running: readonly RunningHost[], to: StoreAccess, target: ObjectStore): Promise<void> {
+  const errors = await mapLimited(running, async (host) => {
+    try {
+      const { probe = "" } = await step(host, "check", to);
+      if ((await target.get(probe)) !== undefined) return [];
+      throw new AppError("store-differs", "its write has not arrived: the URL leads to another store there");
+    } catch (thrown) {
+      return [{ host, error: asAppError(thrown) }];
+    }
+  });
+  const [first] = errors.flat();
+  if (first === undefined) return;
+  const lines = errors.flat().map(({ host, error }) => `${host.name}: ${error.message}`);
+  throw new AppError(first.error.code, `these agents cannot use ${to.url}:\n  ${lines.join("\n  ")}`, {
+    hint: `${first.error.hint ?? ""} The fleet still uses its former store, and the same command goes on from here.`.trim(),
+  });
+}
+
+async function refuseDamaged({ fleet }: MoveStore, fresh: ObjectStore): Promise<void> {
+  for (const cluster of clustersOf(fleet)) {
+    const report = await verifyCheckpoint(fresh, cluster, "latest", { data: true }).catch((thrown: unknown) => {
+      if (asAppError(thrown).code !== "checkpoint-unknown") throw thrown;
+    });
+    const finding = report?.findings[0];
+    if (finding === undefined) continue;
+    const message = `the newest checkpoint of ${cluster} cannot be restored from ${fresh.url}: ${finding.object} is ${finding.problem}`;
+    throw new AppError("checkpoint-damaged", message, {
+      hint: "The fleet still uses its former store. Take a new checkpoint with `patina checkpoint create`, or restore that cluster if its agents wait, and run the command again.",
+    });
+  }
+}
+
+async function step(
+  { api }: RunningHost,
+  name: "check" | "pause" | "switch",
+  { url, ring }: StoreAccess,
+): Promise<{ probe?: string | undefined }> {
+  const body = { step: name, store: url, ...(ring === undefined ? {} : { key: textOfKeyRing(ring) }) };
+  return new PatinaClient(api, { timeoutMs: STEP_WITHIN_MS }).call(API.stepStoreMove, { body });
+}
+
+function clustersOf({ regions }: Fleet): string[] {
+  return [GLOBAL_CLUSTER, ...Object.keys(regions)];
+}

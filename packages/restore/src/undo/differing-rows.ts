@@ -1,0 +1,75 @@
+/**
+ * Finds the rows that differ between a checkpoint and the running region. Each row stores a hash of its key, stamp and values, so the
+ * agent sends only these, many in one value, and then the keys of the few that the checkpoint lacks.
+ */
+import type { PatinaClient } from "@patina/api/client";
+import type { SqlValue } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import { quoteName, sqlError } from "@patina/database";
+import type { WantedRow } from "../rewrite/compare.js";
+import type { Bounds } from "@patina/backup";
+import { columnsOf, hashPages, type KeyRange, keysWithHashes, stamped } from "../rewrite/live-rows.js";
+import type { SelectedTable } from "./selection.js";
+
+/** A row that was written around the engine has no hash. It gets another value on each side, so that it always differs. */
+const PAST_HASH = "coalesce(_patina_hash, 1)";
+
+/** The past state of each selected row, unless both sides have it with the same hash. Read it to its end before the next call. */
+export async function differingRows(
+  reader: PatinaClient,
+  db: Database,
+  selected: SelectedTable,
+  bounds: Bounds,
+): Promise<Iterable<WantedRow>> {
+  const { table, where } = selected;
+  const key = table.key.map(quoteName);
+  db.exec(`DROP TABLE IF EXISTS temp._patina_now; DROP TABLE IF EXISTS temp._patina_differing;
+    CREATE TEMP TABLE _patina_now (_patina_has, _patina_page, PRIMARY KEY (_patina_has, _patina_page)) WITHOUT ROWID;
+    CREATE TEMP TABLE _patina_differing (${key.join()})`);
+  const ranges: KeyRange[] = [];
+  const addHashes = db.prepare("INSERT OR IGNORE INTO _patina_now SELECT value, ? FROM json_each(?) ORDER BY value");
+  for await (const { range, hashes } of hashPages(reader, table, where.present))
+    addHashes.run(ranges.push(range) - 1, hashes);
+
+  const addKey = db.prepare(`INSERT INTO _patina_differing VALUES (${key.map(() => "?").join()})`);
+  for (const [page, hashes] of compareHashes(db, selected)) {
+    const keys = await keysWithHashes(reader, table, ranges[page] ?? {}, hashes);
+    db.transaction(() => keys.forEach((values) => addKey.run(...values)))();
+  }
+  return pastRows(db, selected, bounds);
+}
+
+/** Notes the keys whose hashes only the checkpoint has. Returns the hashes that only the region has, by page. */
+function compareHashes(db: Database, { table, where }: SelectedTable): [page: number, hashes: string][] {
+  try {
+    const past = `FROM ${stamped(table)} WHERE ${where.past}`;
+    db.exec(`INSERT INTO _patina_differing SELECT ${table.key.map(quoteName).join()} ${past}
+      AND NOT EXISTS (SELECT 1 FROM _patina_now WHERE _patina_has = ${PAST_HASH})`);
+    const lacking = `SELECT _patina_page, json_group_array(_patina_has) FROM _patina_now
+      WHERE _patina_has NOT IN (SELECT ${PAST_HASH} ${past}) GROUP BY 1`;
+    return db.prepare<[], [number, string]>(lacking).raw().all();
+  } catch (thrown) {
+    throw sqlError(thrown); // The operator's condition may fail on a row.
+  }
+}
+
+function* pastRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bounds): Generator<WantedRow> {
+  const key = table.key.map(quoteName);
+  const keys = db.prepare<[], SqlValue[]>(`SELECT DISTINCT * FROM _patina_differing ORDER BY ${key.join()}`);
+  const read = db.prepare<SqlValue[], Record<string, SqlValue>>(
+    `SELECT _patina_hlc, ${columnsOf(pastTable).map(quoteName).join()} FROM ${stamped(table)}
+     WHERE ${key.map((name) => `${name} = ?`).join(" AND ")}`,
+  );
+  read.safeIntegers(true);
+  for (const found of keys.raw().safeIntegers(true).iterate()) {
+    const values = read.get(...found);
+    yield { key: found, values, bounds: beyond(values?.["_patina_hlc"], bounds) };
+  }
+}
+
+/** A write that the checkpoint has is not one that it lacks. Such a row differs because a drop has erased a column, which changes no stamp. */
+function beyond(pastHlc: SqlValue | undefined, bounds: Bounds): Bounds {
+  const { earlier } = bounds;
+  if (earlier === undefined || typeof pastHlc !== "bigint" || pastHlc <= earlier.after) return bounds;
+  return { ...bounds, earlier: { ...earlier, after: pastHlc } };
+}

@@ -1,0 +1,97 @@
+/** Writes a checkpoint as a plain SQLite file: the schema's tables, indexes and views, without stamps, members or tokens. */
+import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { AppError, messageOf } from "@patina/base";
+import type { Damaged } from "@patina/checkpoint";
+import { Database } from "@patina/sqlite";
+import { quoteName } from "@patina/database";
+import { moveDurably, syncToDisk } from "@patina/system";
+import { openStore } from "@patina/backup";
+import { columnsOf } from "../rewrite/live-rows.js";
+import { openPast, type Past } from "./past.js";
+
+export interface Export {
+  readonly url: string;
+  readonly keyFile: string | undefined;
+  readonly cluster: string;
+  /** A time, a checkpoint id, or `latest`. */
+  readonly at: string;
+  readonly file: string;
+  readonly mayReplace: boolean;
+  /** An older checkpoint is tried next. */
+  readonly onDamaged: (damaged: Damaged) => void;
+}
+
+export interface Exported {
+  readonly cluster: string;
+  readonly checkpoint: string;
+  readonly takenAt: string;
+  readonly file: string;
+  readonly rows: Readonly<Record<string, number>>;
+}
+
+/** The file is complete or unchanged, whenever this ends. Throws `file-exists`, `store-failed`, and like `openPast`. */
+export async function exportCheckpoint(request: Export): Promise<Exported> {
+  const { url, keyFile, cluster, at, file, mayReplace, onDamaged } = request;
+  assertFree(file, mayReplace);
+  const objects = await openStore({ store: url, keyFile });
+  const part = `${resolve(file)}.part`;
+  writing(file, () => {
+    rmSync(part, { force: true });
+    writeFileSync(part, "", { flag: "wx", mode: 0o600 });
+  });
+  let past: Past | undefined;
+  try {
+    const opened = (past = await openPast({ objects, cluster, which: at, onDamaged }));
+    const rows = writing(file, () => copy(opened, part));
+    writing(file, () => syncToDisk(part));
+    assertFree(file, mayReplace);
+    writing(file, () => moveDurably(part, resolve(file)));
+    const { id, takenAtMs } = past.manifest;
+    return { cluster, checkpoint: id, takenAt: new Date(takenAtMs).toISOString(), file, rows };
+  } finally {
+    past?.db.close();
+    rmSync(part, { force: true });
+  }
+}
+
+function assertFree(file: string, mayReplace: boolean): void {
+  // SQLite would apply the log of the old database to the new one.
+  const log = [`${file}-wal`, `${file}-journal`].find((path) => existsSync(path));
+  if (log !== undefined)
+    throw new AppError("file-exists", `${log} exists, so a program may be using ${file}`, {
+      hint: "Name another file.",
+    });
+  if (!mayReplace && existsSync(file))
+    throw new AppError("file-exists", `${file} exists`, { hint: "Name another file, or add --replace." });
+}
+
+function copy({ db, schema }: Past, path: string): Record<string, number> {
+  const define = (statements: readonly string[]): void => {
+    const plain = new Database(path);
+    try {
+      plain.transaction(() => statements.forEach((sql) => plain.exec(sql)))();
+    } finally {
+      plain.close();
+    }
+  };
+  define(schema.tables.map(({ createSql }) => createSql));
+  db.prepare("ATTACH ? AS plain").run(path);
+  const rows = schema.tables.map((table) => {
+    const [name, columns] = [quoteName(table.name), columnsOf(table).map(quoteName).join()];
+    const { changes } = db.prepare(`INSERT INTO plain.${name} (${columns}) SELECT ${columns} FROM main.${name}`).run();
+    return [table.name, changes] as const;
+  });
+  db.exec("DETACH plain");
+  define([...schema.indexes, ...schema.views].map(({ sql }) => sql));
+  return Object.fromEntries(rows);
+}
+
+function writing<T>(file: string, work: () => T): T {
+  try {
+    return work();
+  } catch (cause) {
+    const hint = "Check that its directory exists, is writable and is not full.";
+    throw new AppError("store-failed", `cannot write ${file}: ${messageOf(cause)}`, { cause, hint });
+  }
+}

@@ -1,0 +1,91 @@
+/** Decides which tables an undo looks at, given the schemas of then and now, `--table` and `--where`. */
+import { AppError, messageOf } from "@patina/base";
+import { Database } from "@patina/sqlite";
+import { quoteName, type Schema, type TableSchema } from "@patina/database";
+
+export interface Selection {
+  /** Default: all. */
+  readonly tables?: readonly string[] | undefined;
+  /** Selects the rows that matched it then, or match it now. */
+  readonly where?: string | undefined;
+}
+
+export interface SelectedTable {
+  readonly table: TableSchema;
+  readonly pastTable: TableSchema;
+  /** SQL for each side. It is false where the condition names a column that only the other side has. */
+  readonly where: { readonly past: string; readonly present: string };
+}
+
+export interface Selected {
+  readonly tables: readonly SelectedTable[];
+  /** What is left out, and why. */
+  readonly notes: readonly string[];
+}
+
+const ADD_AGAIN = "Add it again with `patina schema apply FILE --region REGION`, and repeat the undo.";
+
+type Schemas = Readonly<Record<"past" | "present", Schema>>;
+
+/** Throws `table-unknown` or `bad-request` if a named table, or every table, cannot be undone. */
+export function selectTables(schemas: Schemas, { tables: named, where = "1" }: Selection): Selected {
+  const known = [...new Set([...schemas.present.tables, ...schemas.past.tables].map(({ name }) => name))];
+  const spelled = named?.map((name) => known.find((it) => it.toLowerCase() === name.toLowerCase()) ?? name);
+  const errors = { past: errorsOf(schemas.past, where), present: errorsOf(schemas.present, where) };
+  const notes: string[] = [];
+  const results = [...new Set(spelled ?? known)].map((name): SelectedTable | AppError => {
+    const [past, table] = [schemas.past, schemas.present].map(({ tables }) => tables.find((it) => it.name === name));
+    if (past === undefined || table === undefined || past.key.join() !== table.key.join())
+      return incomparable(name, past, table, known);
+    if (errors.past.has(name) && errors.present.has(name)) {
+      const hint = `Write a condition on its columns, such as --where "app = 'web'".`;
+      return new AppError("bad-request", `--where does not fit ${name}: ${errors.present.get(name) ?? ""}`, { hint });
+    }
+    const removed = past.columns.filter((column) => !table.columns.some((it) => it.name === column.name));
+    notes.push(...removed.map((column) => `${name}.${column.name} is no longer in the schema. ${ADD_AGAIN}`));
+    const at = (side: keyof Schemas): string => (errors[side].has(name) ? "0" : `(${where}\n)`);
+    return { table, pastTable: past, where: { past: at("past"), present: at("present") } };
+  });
+  const refusals = results.filter((it) => it instanceof AppError);
+  const tables = results.flatMap((it) => (it instanceof AppError ? [] : [it]));
+  if (refusals[0] !== undefined && (named !== undefined || tables.length === 0)) throw refusals[0];
+  return { tables, notes: [...refusals.map(({ message }) => message), ...notes] };
+}
+
+function incomparable(
+  name: string,
+  past: TableSchema | undefined,
+  present: TableSchema | undefined,
+  known: readonly string[],
+): AppError {
+  const refusal = (what: string, hint: string): AppError => new AppError("table-unknown", `${name} ${what}`, { hint });
+  if (past === undefined) {
+    return present === undefined
+      ? refusal("is not a table of the schema", `The tables are ${known.join(", ")}.`)
+      : refusal(
+          "is newer than the checkpoint",
+          "Name a later time, or delete its rows with `patina exec --region REGION SQL`.",
+        );
+  }
+  return present === undefined
+    ? refusal("is no longer in the schema", ADD_AGAIN)
+    : refusal(
+        "had another primary key then",
+        "Read its old rows with `patina checkpoint export URL FILE --region REGION`.",
+      );
+}
+
+/** By table, why the condition does not compile. Trying it with and without parentheses shows that it is one whole expression. */
+function errorsOf(schema: Schema, where: string): Map<string, string> {
+  const errors = new Map<string, string>();
+  const empty = new Database(":memory:").exec(schema.sql);
+  for (const { name } of schema.tables) {
+    try {
+      for (const it of [where, `(${where}\n)`]) empty.prepare(`SELECT 1 FROM ${quoteName(name)} WHERE ${it}`).bind();
+    } catch (thrown) {
+      errors.set(name, messageOf(thrown));
+    }
+  }
+  empty.close();
+  return errors;
+}

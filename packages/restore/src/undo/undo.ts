@@ -1,0 +1,131 @@
+/** Takes rows of a running region back to their state in a checkpoint, with ordinary writes. Nothing restarts. */
+import { AppError, type Hlc, hlcToMs } from "@patina/base";
+import { type Damaged, listedOnce, type Manifest, readManifest } from "@patina/checkpoint";
+import { MOVE_NOTES_FOR_MS } from "@patina/moves";
+import { agentsOf, type Fleet } from "@patina/operator";
+import type { Database } from "@patina/sqlite";
+import { rowsTable, type TableSchema } from "@patina/database";
+import { openFleetStore } from "../procedures/fleet-store.js";
+import { refuseFutureTime } from "../procedures/present-stamps.js";
+import type { WantedTable } from "../rewrite/compare.js";
+import { type Bounds, endOfMs, type Rules } from "@patina/backup";
+import { type LiveCluster, openLiveCluster } from "../rewrite/live-cluster.js";
+import { lastMoveMs } from "../rewrite/live-rows.js";
+import type { Difference } from "../rewrite/plan.js";
+import { rewrite, type RewriteOptions } from "../rewrite/rewrite.js";
+import { differingRows } from "./differing-rows.js";
+import { openPast, type Past } from "./past.js";
+import { type Selection, selectTables } from "./selection.js";
+import { UnfinishedUndo } from "./unfinished.js";
+
+export interface Undo extends Selection, Rules, RewriteOptions {
+  readonly fleet: Fleet;
+  readonly region: string;
+  /** A time in ISO 8601, a checkpoint id, or `latest`. */
+  readonly to: string;
+  /** Later writes stay. Default: the start of the command. */
+  readonly untilMs: number | undefined;
+  /** The operator knows that no selected machine has moved between regions, although the region may have forgotten moves. */
+  readonly ignoresOldMoves: boolean;
+  /** Where this host notes undos that have not finished. */
+  readonly notesDir: string;
+}
+
+export interface Undone extends Difference {
+  readonly region: string;
+  readonly checkpoint: string;
+  readonly takenAt: string;
+  readonly until: string;
+  readonly written: boolean;
+}
+
+/** Throws only before the first write. */
+export async function undoRegion(undo: Undo): Promise<Undone> {
+  const { fleet, region, to, untilMs, mayWrite, say } = undo;
+  agentsOf(fleet, region); // The global tier's rows are computed, and cannot be undone.
+  const cluster = await openLiveCluster(fleet, region);
+  const objects = listedOnce(await openFleetStore(fleet, region), region);
+  await refuseFutureTime(objects, to);
+  const { id } = await readManifest(objects, region, to);
+
+  const what = [region, cluster.generation, id, undo.tables, undo.where, undo.actions, untilMs];
+  const unfinished = new UnfinishedUndo(undo.notesDir, what, say);
+  const began = unfinished.began ?? cluster.began;
+  const until = untilMs !== undefined && endOfMs(untilMs) < began ? endOfMs(untilMs) : began;
+  if (unfinished.began !== undefined)
+    say(`continuing an unfinished undo: writes after ${timeOf(until)} stay, unless you give another --until`);
+  else if (mayWrite) unfinished.note(began);
+
+  let past: Past | undefined;
+  let hasEnded = unfinished.began === undefined; // A first attempt that is refused has begun nothing.
+  try {
+    say(`reading checkpoint ${id}`);
+    past = await openPast({ objects, cluster: region, which: to, onDamaged: refuseDamaged });
+    const { manifest } = past;
+    const bounds = { until, earlier: earlierThan(to, manifest, cluster) };
+    const difference = await rewrite(cluster, wantedTables(cluster, past, undo, bounds), undo);
+    hasEnded = difference.unwritten === 0;
+    const takenAt = new Date(manifest.takenAtMs).toISOString();
+    return { region, checkpoint: manifest.id, takenAt, until: timeOf(until), written: mayWrite, ...difference };
+  } finally {
+    past?.db.close();
+    if (mayWrite && hasEnded) unfinished.forget();
+  }
+}
+
+/** An older checkpoint would undo more than was asked for. */
+function refuseDamaged({ checkpoint, reason }: Damaged): never {
+  throw new AppError("checkpoint-damaged", `${checkpoint} is damaged: ${reason}`, {
+    hint: "Nothing was changed. Name an earlier one: `patina checkpoint list`.",
+  });
+}
+
+function timeOf(hlc: Hlc): string {
+  return new Date(hlcToMs(hlc)).toISOString();
+}
+
+function earlierThan(to: string, { id, generation, hlc }: Manifest, cluster: LiveCluster): Bounds["earlier"] {
+  if (to === id || to === "latest") return undefined;
+  // A rollback brings old stamps back, so after one an old stamp does not show that the row was like this at that time.
+  return { after: generation === cluster.generation ? 0n : BigInt(hlc), upTo: endOfMs(Date.parse(to) - 1) };
+}
+
+async function* wantedTables(
+  cluster: LiveCluster,
+  past: Past,
+  undo: Undo,
+  bounds: Bounds,
+): AsyncGenerator<WantedTable> {
+  const { db } = past;
+  const { actions, mayHandOver, say } = undo;
+  const { tables, notes } = selectTables({ past: past.schema, present: cluster.schema }, undo);
+  for (const note of notes) say(`left out: ${note}`);
+  if (tables.some(({ table }) => table.appColumn !== undefined)) await checkMovesKnown(cluster, past, undo);
+  for (const selected of tables) {
+    const { table } = selected;
+    say(`comparing ${table.name}`);
+    const rows = await differingRows(cluster.reader, db, selected, bounds);
+    const moves = moveNotesIn(db, table);
+    const isLaterMove = (id: string, note: string): boolean => moves.get(id) !== note;
+    yield { table, actions, mayHandOver, isLaterMove, rows };
+  }
+}
+
+/** Without its note, a machine that has moved away looks deleted, and one that has arrived looks created. */
+async function checkMovesKnown({ name, reader }: LiveCluster, { manifest }: Past, undo: Undo): Promise<void> {
+  if (undo.ignoresOldMoves || undo.actions.every((action) => action === "update")) return;
+  const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
+  if (knownSinceMs <= manifest.takenAtMs) return;
+  const why = `${name} may have forgotten moves of machines between regions from before ${new Date(knownSinceMs).toISOString()}`;
+  const hint =
+    "An undo would delete such a machine, or list it twice. Check the rows to insert and delete, and add --ignore-old-moves; or use --only changed.";
+  if (undo.mayWrite) throw new AppError("moves-forgotten", why, { hint });
+  undo.say(`${why}. ${hint}`);
+}
+
+/** Checkpoints of the first release have no such table. */
+function moveNotesIn(db: Database, { name }: TableSchema): Map<string, string> {
+  const notes = rowsTable("_patina_moves");
+  if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(notes) === undefined) return new Map();
+  return new Map(db.prepare<[string], [string, string]>(`SELECT id, note FROM ${notes} WHERE tbl = ?`).raw().all(name));
+}

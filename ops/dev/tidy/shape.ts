@@ -23,8 +23,10 @@ export const filesAreShort: Rule = (source) => {
 export const functionsAreShort: Rule = (source) =>
   findInTree(source, (node) => {
     if (!ts.isFunctionLike(node) || !("body" in node) || node.body === undefined || isSuite(node)) return undefined;
-    const lines = lineOf(source, node.end) - lineOf(source, node.getStart(source.file)) + 1;
-    return lines > FUNCTION_LINES_MAX ? `split it: ${lines} lines, at most ${FUNCTION_LINES_MAX}` : undefined;
+    const lines = node.getText(source.file).replaceAll(COMMENT_LINES, "").split("\n").length;
+    return lines > FUNCTION_LINES_MAX
+      ? `split it: ${lines} lines without comments, at most ${FUNCTION_LINES_MAX}`
+      : undefined;
   });
 
 export const namesSaySomething: Rule = (source) => {

@@ -18,3 +18,19 @@ export function manualBlocks(place: string, language: string, release = CHECKOUT
   const blocks = manualText(place, release).matchAll(new RegExp(`^ *\`\`\`${language}\\n([^]*?)^ *\`\`\`$`, "gm"));
   return [...blocks].map(([, block = ""]) => block);
 }
+
+export interface ManualCommand {
+  readonly command: string;
+  /** The output that the page shows for the command, if any. */
+  readonly shown: string | undefined;
+}
+
+/** The commands of all `sh` blocks. A `text` block that directly follows one is the output of its last command. */
+export function manualCommands(place: string): ManualCommand[] {
+  const blocks = manualText(place).matchAll(/^ *```sh\n([^]*?)^ *```$(?:\s*```text\n([^]*?)^ *```$)?/gm);
+  return [...blocks].flatMap(([, block = "", shown]) => {
+    const lines = block.replaceAll("\\\n", "").split("\n");
+    const commands = lines.map((line) => line.trim()).filter((line) => line !== "");
+    return commands.map((command, at) => ({ command, shown: at === commands.length - 1 ? shown : undefined }));
+  });
+}

@@ -1,7 +1,8 @@
 /** Runs the commands of a runbook in their order, with values for its variables. */
 
 import type { CommandResult } from "../processes/commands.js";
-import { manualBlocks } from "./manual.js";
+import { type ManualCommand, manualCommands } from "./manual.js";
+import { firstMissingLine } from "./shown-output.js";
 
 const COMMAND = "npx patina ";
 
@@ -10,24 +11,18 @@ type Variables = Readonly<Record<string, string | readonly string[]>>;
 
 export class Runbook {
   readonly #patina: (...args: string[]) => Promise<CommandResult>;
-  readonly #commands: string[];
+  readonly #commands: ManualCommand[];
+  #taken: ManualCommand | undefined;
 
   /** `name` may also lead to another page or section, such as `../guide/use/data`. Throws if it does not exist. */
   constructor(name: string, patina: (...args: string[]) => Promise<CommandResult>) {
-    this.#commands = manualBlocks(`../runbooks/${name}`, "sh")
-      .flatMap((block) =>
-        block
-          .replaceAll("\\\n", "")
-          .split("\n")
-          .map((line) => line.trim()),
-      )
-      .filter((line) => line !== "");
+    this.#commands = manualCommands(`../runbooks/${name}`);
     this.#patina = patina;
   }
 
   /** Commands that were not run yet. */
   get left(): readonly string[] {
-    return this.#commands;
+    return this.#commands.map(({ command }) => command);
   }
 
   /**
@@ -48,9 +43,20 @@ export class Runbook {
 
   /** Returns the next command, which must begin with `expected`, for the caller to run. */
   take(expected: string): string {
-    const command = this.#commands.shift() ?? "nothing";
+    this.#taken = this.#commands.shift();
+    const command = this.#taken?.command ?? "nothing";
     if (!command.startsWith(expected)) throw new Error(`the runbook says ${command}, not ${expected}`);
     return command;
+  }
+
+  /** Throws if the page shows other output for the command that was taken last. */
+  checkOutput({ stdout, stderr }: CommandResult): void {
+    const { command, shown = "" } = this.#taken ?? {};
+    // The order between the two streams is not known.
+    if (firstMissingLine(shown, stderr + stdout) === undefined) return;
+    const missing = firstMissingLine(shown, stdout + stderr);
+    if (missing !== undefined)
+      throw new Error(`the page shows "${missing}", but ${command} printed:\n${stdout}${stderr}`);
   }
 
   async #run(expected: string, variables: Variables): Promise<CommandResult & { readonly command: string }> {
@@ -62,6 +68,8 @@ export class Runbook {
       if (value === undefined) throw new Error(`nothing stands for ${bare}`);
       return typeof value === "string" ? [value] : [...value];
     });
-    return { command, ...(await this.#patina(...args)) };
+    const result = await this.#patina(...args);
+    this.checkOutput(result);
+    return { command, ...result };
   }
 }

@@ -29,7 +29,9 @@ export class Terminal {
   /** Runs the page's next command, which must begin with `expected` and succeed, and returns its output. */
   async next(expected: string, replacements: Replacements = {}): Promise<string> {
     const command = this.#take(expected, replacements);
-    const output = await outputOf(this.#start(command).ended);
+    const { ended } = this.#start(command);
+    const output = await outputOf(ended);
+    this.#page.checkOutput(await ended);
     if (SETS_VARIABLES.test(command)) this.#before.push(command);
     return output;
   }

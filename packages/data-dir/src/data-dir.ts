@@ -1,17 +1,18 @@
 /**
- * A node's directory on disk:
+ * Opens and locks an agent's data directory, and manages the small files with the node's identity and its known peers.
+ * If a full disk prevents updating these files, the agent keeps running and writes them later. The directory contains:
  *
- *   node.json    the node's id, and the number of its last start
- *   peers.json   the last known members, to find the cluster again when every seed is gone
- *   routers.json the global agents that a worker has learned
- *   silent.json  the members that a worker surely knows to be silent
- *   state.db     the database, with its -wal and -shm
- *   history.db   what ran where, as this agent has seen it
- *   followed.db  a worker's last known machines of other regions
- *   live.db      the live queries with their rows and last changes; without it their clients start over
- *   joining      marks a new database, until it has caught up with its cluster
- *   lock         held while a process uses the directory
- *   probe        exists for a moment, to test the disk
+ *   node.json     the node's id, and the number of its last start
+ *   peers.json    the last known members, to find the cluster again when every seed is gone
+ *   routers.json  the routers that a worker has discovered
+ *   silent.json   the members that a worker knows for certain to be unreachable
+ *   state.db      the database, with its -wal and -shm files
+ *   history.db    the history of what ran where, as this agent has seen it
+ *   followed.db   the last known machines in other regions, for the apps that a worker subscribes to
+ *   live.db       the live queries with their rows and latest changes; without it, their clients start over
+ *   joining       exists while a new database has not yet caught up with its cluster
+ *   lock          locked while a process uses the directory
+ *   probe         written briefly, to test the disk
  */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +23,10 @@ import { BackgroundFile, makeDirectoryDurably, newNodeId, removeDurably, writeDu
 
 export interface Identity {
   readonly nodeId: NodeId;
-  /** Greater than at any earlier start. If the disk has not taken the last number, that rests on the clock. */
+  /**
+   * The start number, which is greater than at any earlier start. It is at least the current time, so it normally
+   * increases even if the previous number could not be saved.
+   */
   readonly boot: number;
 }
 
@@ -36,16 +40,18 @@ export class DataDir {
   /** The database to open. */
   readonly databasePath: string;
   readonly #lock: Database;
-  /** Files that the disk has refused, with their text, or undefined for a file to delete. */
+  /** The files that could not be saved. `text` is the content to write, or undefined if the file is to be deleted. */
   readonly #unsaved = new Map<string, { readonly text: string | undefined; readonly reason: string }>();
   readonly #peersFile: BackgroundFile;
   #peersText: string | undefined;
   #whyPeersUnsaved: string | undefined;
 
   /**
-   * Locks the directory for this process. A certificate fixes the node's id: `nodeId` names a new directory, and must match an
-   * existing one. Throws `data-dir-in-use`, `config-invalid` for another node's directory, and `store-failed` when a new
-   * directory cannot be written. `databasePath` is that of a `StandIn`.
+   * Locks the directory for this process. `nodeId` is the id in the agent's certificate: a new directory adopts it, and
+   * an existing one must match it. `databasePath` is given when the agent runs on a `FallbackCopy`.
+   *
+   * Throws `data-dir-in-use`, `config-invalid` for another node's directory, and `store-failed` if a new directory
+   * cannot be written.
    */
   constructor(path: string, wallMs: number, nodeId?: NodeId, databasePath = join(path, "state.db")) {
     this.path = path;
@@ -58,35 +64,38 @@ export class DataDir {
     try {
       const file = join(path, IDENTITY_FILE);
       this.identity = nextIdentity(file, wallMs, nodeId);
-      // A new node id must be on disk before anyone hears of it.
+      // A new node id must be on disk before any peer learns of it, so only an existing file may be saved later.
       if (existsSync(file)) this.#save(IDENTITY_FILE, JSON.stringify(this.identity));
       else writeText(file, JSON.stringify(this.identity));
     } catch (thrown) {
       this.#lock.close();
       throw thrown;
     }
-    // An earlier release marked a database that it could not merge.
+    // Delete the file with which an earlier release flagged a database that it could not merge.
     this.#save("abandoned", undefined);
   }
 
-  /** A copy of the directory has another one, unless the whole disk was copied. */
+  /** The directory's inode, which helps to detect clones. A copy has a different inode, unless the disk was copied. */
   get inode(): bigint {
     return statSync(this.path, { bigint: true }).ino;
   }
 
-  /** Why one of the small files is not up to date. An agent runs without them. */
+  /** The reason why one of the small files could not be saved, if any. The agent keeps running regardless. */
   get whyUnsaved(): string | undefined {
     const [first] = this.#unsaved.values();
     return first?.reason ?? this.#whyPeersUnsaved;
   }
 
-  /** Writes the files again that the disk has refused. */
+  /** Retries the files that could not be saved. */
   saveAgain(): void {
     for (const [name, { text }] of this.#unsaved) this.#save(name, text);
     if (this.#whyPeersUnsaved !== undefined && this.#peersText !== undefined) this.#peersFile.write(this.#peersText);
   }
 
-  /** On disk, because rows that a newcomer takes meanwhile make its database look like any other at the next start. */
+  /**
+   * Whether the database has yet to catch up with its cluster for the first time. This is stored on disk, because after
+   * a restart a partly filled database would look like a complete one.
+   */
   get isJoining(): boolean {
     return existsSync(join(this.path, JOINING_FILE));
   }
@@ -95,13 +104,16 @@ export class DataDir {
     this.#save(JOINING_FILE, isJoining ? "" : undefined);
   }
 
-  /** The next start uses a number above `boot`, which the cluster considers dead. */
+  /** Makes the next start use a number above `boot`, a start that the cluster has declared dead. */
   startAbove(boot: number): void {
     const { nodeId } = this.identity;
     this.#save(IDENTITY_FILE, JSON.stringify({ nodeId, boot: Math.max(boot, this.identity.boot) }));
   }
 
-  /** The next start takes its number from the clock again. Members have refused the present one, so it may be lower. */
+  /**
+   * Makes the next start take its number from the clock alone, after a start with a clock that was ahead. A lower
+   * number is safe, because the members have rejected the current one.
+   */
   forgetStart(): void {
     writeText(join(this.path, IDENTITY_FILE), JSON.stringify({ nodeId: this.identity.nodeId, boot: 0 }));
     this.#unsaved.delete(IDENTITY_FILE);
@@ -117,7 +129,9 @@ export class DataDir {
     return Array.isArray(peers) ? peers.filter(isRemembered) : [];
   }
 
-  /** Resolves once the disk has taken or refused them. Only a stop has to wait for that. */
+  /**
+   * Saves the members in the background. Resolves when the write has succeeded or failed, which only a shutdown awaits.
+   */
   async rememberPeers(members: readonly Remembered[]): Promise<void> {
     const text = JSON.stringify(members);
     if (text !== this.#peersText) this.#peersFile.write(text);
@@ -152,14 +166,14 @@ export class DataDir {
   }
 }
 
-/** SQLite's own file lock, which the kernel drops when the process ends in any way. */
+/** Locks the directory with SQLite's file lock, which the kernel releases however the process exits. */
 function takeLock(path: string): Database {
   let lock: Database | undefined;
   try {
     makeDirectoryDurably(path);
     lock = new Database(join(path, "lock"), { timeout: 0 });
     lock.pragma("locking_mode = EXCLUSIVE");
-    lock.pragma("journal_mode = MEMORY"); // A journal file would need room.
+    lock.pragma("journal_mode = MEMORY"); // A journal file could not be created on a full disk.
     lockFully(lock);
     return lock;
   } catch (cause) {
@@ -177,7 +191,9 @@ function takeLock(path: string): Database {
   }
 }
 
-/** A file that cannot be written takes only a shared lock. That still excludes every process that can write. */
+/**
+ * Takes an exclusive lock. A read-only file allows only a shared lock, which still excludes any process that writes.
+ */
 function lockFully(lock: Database): void {
   try {
     lock.exec("BEGIN EXCLUSIVE");

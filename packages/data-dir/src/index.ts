@@ -1,6 +1,7 @@
 /**
- * The directory in which an agent keeps its identity, its list of peers and its database. This package owns the names of those
- * files, and the lock that agents and restores share. It must not read or write rows.
+ * Manages the data directory, in which an agent keeps its identity, its list of peers and its database. This package
+ * defines the names of those files, and the lock that keeps agents and restores from using a directory at the same
+ * time. It never reads or writes the database's rows.
  */
 export { DataDir } from "./data-dir.js";
 export { looksWritable, whyUnwritable } from "./disk-probe.js";

@@ -1,6 +1,7 @@
 /**
- * A copy of the database for an agent that starts on a full or read-only disk. SQLite cannot even read a database with a write-ahead
- * log unless it can write a file beside it. The copy only serves answers: it takes no writes, and nothing of it returns to the disk.
+ * Lets an agent start on a full or read-only disk, by copying its database to `/dev/shm` or the temporary directory.
+ * The copy is needed because SQLite cannot even read a database in write-ahead mode unless it can write a file beside
+ * it. The agent only serves reads from the copy, and nothing is ever copied back.
  */
 import { createHash } from "node:crypto";
 import { existsSync, statfsSync, statSync } from "node:fs";
@@ -12,12 +13,12 @@ import { DataDir } from "./data-dir.js";
 import { whyUnwritable } from "./disk-probe.js";
 
 const FILES = ["state.db", "state.db-wal"];
-/** The copy takes at most this share of a place's free room, and of the free memory, since such places are often in memory. */
+/** The copy may use this share of the target's free space, and of the free memory, since the target is often in RAM. */
 const ROOM_SHARE_MAX = 0.5;
 
 export class StandIn {
   readonly databasePath: string;
-  /** The disk's error at the start. */
+  /** The error that the data directory's disk reported at startup. */
   readonly reason: string;
   readonly #dir: string;
 
@@ -28,8 +29,9 @@ export class StandIn {
   }
 
   /**
-   * Undefined if the directory takes writes, or has no data. Removes the copy of an earlier process. Throws `data-dir-in-use`, and
-   * `store-failed` if no place takes the copy.
+   * Makes a copy in the first of `places` that has room, after removing any copy that an earlier process left. Returns
+   * undefined if the data directory is writable or has no database. Throws `data-dir-in-use`, or `store-failed` if no
+   * copy could be made.
    */
   static async ifNecessary(nodeDir: string, places = ["/dev/shm", tmpdir()]): Promise<StandIn | undefined> {
     const node = DataDir.nodeIdIn(nodeDir);
@@ -75,7 +77,7 @@ async function copyInto(dir: string, nodeDir: string): Promise<void> {
   }
 }
 
-/** A copy that stays costs only room, and the next start tries again. */
+/** Ignores errors, because a leftover copy only wastes space, and the next start tries to remove it again. */
 async function remove(dir: string): Promise<void> {
   await rm(dir, { recursive: true, force: true }).catch(() => undefined);
 }

@@ -1,6 +1,7 @@
 /**
- * Tells the host's own commands why a starting agent waits, since such an agent opens no port. The file lies beside the data directory,
- * which a restore replaces.
+ * Lets a starting agent tell commands on the same host what it is waiting for, such as an unreachable object store. The
+ * agent has not opened its API yet, so it writes the reason to a file. The file is next to the data directory rather
+ * than inside it, because a restore replaces that directory.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
@@ -13,7 +14,7 @@ export interface Wait {
 
 const pathOf = (nodeDir: string): string => `${resolve(nodeDir)}.waiting`;
 
-/** Undefined ends the wait. */
+/** Records why the agent is waiting, or removes the file if `wait` is undefined. */
 export function noteWait(nodeDir: string, wait: Wait | undefined): void {
   const path = pathOf(nodeDir);
   try {
@@ -21,11 +22,14 @@ export function noteWait(nodeDir: string, wait: Wait | undefined): void {
     writeFileSync(`${path}.new`, JSON.stringify({ pid: process.pid, ...wait }));
     renameSync(`${path}.new`, path);
   } catch {
-    // The log has the same reason, and a full disk must not end the wait.
+    // The reason is also in the log, and a full disk must not abort the agent's start.
   }
 }
 
-/** Undefined unless the note's agent still runs. The caller needs the right to signal it. */
+/**
+ * Returns the recorded reason if the agent that wrote it is still running. That is tested with signal 0, so the caller
+ * needs permission to signal the agent.
+ */
 export function readWait(nodeDir: string): Wait | undefined {
   try {
     const { pid, code, reason, hint } = JSON.parse(readFileSync(pathOf(nodeDir), "utf8")) as Record<string, unknown>;

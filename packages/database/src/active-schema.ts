@@ -1,6 +1,8 @@
 /**
- * Puts a schema into force in an open store. Everything that was prepared for the previous one is made again, and quarantined
- * changes are retried, since the new schema may take them.
+ * Switches an open database to a new schema. `ReplicatedDatabase` calls this whenever a schema version is written
+ * locally or arrives from a peer. The prepared statements and triggers of the previous schema (the `Engine`) are
+ * rebuilt. Changes in quarantine, which could not be applied earlier, are then retried, because the new schema may
+ * accept them.
  */
 import { AppError, type ApplyOutcome, type ChangedRow } from "@patina/base";
 import type { PreparedStatement } from "@patina/sqlite";
@@ -10,7 +12,7 @@ import type { Adoption } from "./migration/adoption.js";
 import { readDrops, schemaHistory } from "./tables/schema-history.js";
 import { quoteName } from "./sql/tokens.js";
 
-/** Quarantined changes per retry transaction. Each may be as large as a transaction may be. */
+/** How many quarantined changes one transaction retries. The number is small because each change can be large. */
 const RETRY_CHANGES = 4;
 
 export class ActiveSchema {
@@ -24,7 +26,10 @@ export class ActiveSchema {
     this.#adoption = adoption;
   }
 
-  /** Adopts the latest schema and returns rows that it made visible. A write is kept even if its schema fails here. */
+  /**
+   * Adopts the latest schema version, and returns the rows that quarantined changes could write as a result. The write
+   * that brought the version stays committed even if this replica cannot adopt it.
+   */
   adoptLatest(): readonly ChangedRow[] {
     const { plain, guard, engine } = this.#context;
     const [latest] = schemaHistory(plain);
@@ -34,23 +39,25 @@ export class ActiveSchema {
       return this.#adoption.problem === undefined ? this.retryAll() : [];
     } catch (thrown) {
       if (!(thrown instanceof AppError && guard.isOfDisk(thrown))) throw thrown;
-      guard.giveUp(thrown); // The caller's transaction is committed. The next opening adopts its schema.
+      // The caller's transaction is already committed. Its schema is adopted when the database is next opened.
+      guard.giveUp(thrown);
       return [];
     }
   }
 
-  /** Tries again if the file was busy the last time. */
+  /** Tries to adopt the latest schema again if the previous attempt failed because the database was busy. */
   adoptIfPostponed(): void {
     if (this.#adoption.problem?.code === "store-busy") this.adoptLatest();
   }
 
+  /** Replaces the engine, and discards the statements and column names that were cached for the previous schema. */
   rebuild(schema = this.#context.engine.schema): void {
     this.#statements.clear();
     this.#columns.clear();
     this.#context.engine = new Engine(schema, readDrops(this.#context.plain), this.#context);
   }
 
-  /** Every change of a followed app asks for these names. */
+  /** Returns a table's column names. They are cached because each change to an app with subscribers needs them. */
   columns(table: string): readonly string[] {
     const names =
       this.#columns.get(table) ??
@@ -87,7 +94,7 @@ export class ActiveSchema {
     return rows;
   }
 
-  /** One transaction. `next` is undefined at the end. */
+  /** Retries the next few changes in one transaction. `next` is undefined once no changes are left. */
   retrySome(after: QuarantineCursor | undefined): { outcome: ApplyOutcome; next: QuarantineCursor | undefined } {
     const { quarantine, guard, engine } = this.#context;
     const changes = quarantine.next(after, RETRY_CHANGES);

@@ -1,10 +1,11 @@
 /**
- * Turns an image, and the deltas taken after it, into a copy to start from. Its rows and digests are checked before
- * use.
+ * Turns a downloaded checkpoint into a database that an agent can start from. A checkpoint consists of an image (a full
+ * copy of the SQLite file) and the deltas (files of later changes) that were taken after it. The deltas are applied,
+ * and the result is checked against the expected digest, a fingerprint of all rows.
  *
- * A restore opens a new generation with a fence: every origin that the image knows is closed at its last version, and
- * new stamps are above a floor. Later writes of the old generation stay out, even if a member that missed the restore
- * sends them.
+ * If the restore starts a new generation of the cluster, this also sets up the generation's fence: every origin
+ * (writer) in the checkpoint is closed at its last version, and new timestamps must be above a floor. The writes that
+ * the restore reverted are then rejected, even if a member that missed the restore sends them.
  */
 import { AppError, type Hlc, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
@@ -21,26 +22,28 @@ export interface AdoptImage {
   readonly cluster: string;
   /** The digest of the image. */
   readonly digest: string;
-  /** Deltas to apply in order, each with the digest of the state after it, and the schema that its taker used. */
+  /**
+   * The deltas to apply, in order. Each has the digest to expect afterwards, and the schema of the agent that took it.
+   */
   readonly deltas?: readonly { readonly path: string; readonly digest: string; readonly schemaSql?: string }[];
-  /** `scrubImage` has passed this very file, so its rows are not hashed again. */
+  /** Set if `scrubImage` has already verified this exact file, so that its rows need not be hashed again. */
   readonly isScrubbed?: boolean;
   readonly generation: number;
   /**
-   * The least stamp of the generation's changes, given if this restore opens the generation. Without it the copy joins
-   * a running generation, and no origin is closed.
+   * The timestamp that all changes of the new generation must exceed. It is given only if this restore starts the
+   * generation. Without it, the replica joins a running generation, and no origin is closed.
    */
   readonly floor?: Hlc;
 }
 
-/** A placeholder: the copy gets its node's id when that node opens it. */
+/** Placeholder ids for opening an image. The database gets its real ids when an agent opens it. */
 export const NOBODY = "0".repeat(32);
 export const NO_DB = "0".repeat(16);
 const ERASED_AT_ONCE = 5000;
 
 /**
- * Throws `checkpoint-damaged` if the file, its rows or its digest are wrong. Discard the file then. The error's detail `part` is 0
- * for the image, 1 for the first delta, and so on.
+ * Modifies the image in place. Throws `checkpoint-damaged` if the file, its rows or its digest are wrong, and the
+ * caller must then discard the file. The error's detail `part` is 0 for the image, 1 for the first delta, and so on.
  */
 export function adoptImage(imagePath: string, adopt: AdoptImage): void {
   const { cluster, digest, deltas = [] } = adopt;
@@ -49,13 +52,14 @@ export function adoptImage(imagePath: string, adopt: AdoptImage): void {
   extendSchema(imagePath, adopt);
   inImage(imagePath, (image) => {
     checkFacts(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
-    // Only the result is checked, since this reads all rows. Wrong rows come from the image: applied rows always match.
+    // This check reads all rows, so it runs only on the final result. Any damaged row must come from the image, because
+    // rows from deltas were hashed as they were applied.
     if (adopt.isScrubbed !== true || !storedHashesAddUp(image, new Digest(image))) checkRows(image);
     openGeneration(image, adopt);
   });
 }
 
-/** An image of an earlier release gets them when it is opened as a store. */
+/** An image from an earlier release can lack system tables. Opening it as a `ReplicatedDatabase` creates them. */
 function lacksSystemTables(imagePath: string): boolean {
   let names: unknown[] = [];
   inImage(imagePath, (image) => (names = image.prepare("SELECT name FROM sqlite_schema").pluck().all()));
@@ -79,12 +83,14 @@ function openWith(imagePath: string, { cluster: name, generation }: AdoptImage, 
 }
 
 /**
- * Schema files are not replicated, so a table that they have added since the base is only known from the deltas' manifests. Without this
- * step, its rows would be restored but hidden. Each schema counts as an agent's files do: only if it adds to the database's own.
+ * Adopts the schemas that the deltas' manifests name. Schema files are not replicated, so only the manifests know of a
+ * table that was added to those files after the image was taken. Without this step, the table's rows would be restored
+ * but stay invisible. As with an agent's schema files, a schema is adopted only if it extends the database's own.
  */
 function extendSchema(imagePath: string, adopt: AdoptImage): void {
   const named = adopt.deltas?.flatMap(({ schemaSql }) => schemaSql ?? []) ?? [];
-  // Members with different files may take turns, so each schema is tried once, in the order of its latest delta.
+  // Members with different schema files may take turns writing deltas. Each distinct schema is tried once, in the order
+  // of the latest delta that names it.
   const distinct = [...new Set(named.toReversed())].toReversed();
   for (const sql of distinct) if (sql !== schemaIn(imagePath)) openWith(imagePath, adopt, sql).close();
 }
@@ -111,6 +117,7 @@ function applyDeltas(imagePath: string, adopt: AdoptImage, deltas: AdoptImage["d
   }
 }
 
+/** Removes the placeholder ids, and records the generation. With a `floor`, it also sets up the fence. */
 function openGeneration(image: Database, { generation, floor }: AdoptImage): void {
   image.transaction(() => {
     image.prepare("DELETE FROM _patina_meta WHERE key IN ('node', 'db')").run();

@@ -1,7 +1,10 @@
 /**
- * Copies a cluster's applied schema and its users' rows into a new database, with plain queries, so that the source may be a running
- * agent of any release. Hidden and unknown data is copied too. Rows and deletions keep their stamps, so copies of several agents merge
- * as the agents' own databases would.
+ * Copies a cluster's applied schema and user tables into a new database. A rebuild of the global index uses this to
+ * preserve the users' own global tables, which no region could publish again.
+ *
+ * The source is read with plain SQL queries, so it can be a file or a running agent of any release. Data of hidden and
+ * unknown tables and columns is copied too. Rows and deletions keep their timestamps, so copying from several agents
+ * gives the same result as replication between them would.
  */
 import { AppError, type Hlc, originId, type SqlValue } from "@patina/base";
 import { Database } from "@patina/sqlite";
@@ -18,7 +21,7 @@ import { parseSchema } from "./tables/schema.js";
 import { SCHEMAS_TABLE_NAME } from "./tables/schema-history.js";
 
 const ROWS_PER_QUERY = 2000;
-/** With one more row, a change stays below the limit of a transaction. */
+/** The size at which a new change is started. A change can exceed it by one row, and still fit in a transaction. */
 const CHANGE_BYTES = 1 << 20;
 const ERASED_AT_ONCE = 5000;
 
@@ -29,10 +32,11 @@ export interface TableCopy {
   readonly select: Select;
   /** Tables whose rows are left out. */
   readonly except: readonly string[];
-  /** A new id for each copy, which no agent has. */
+  /** The node id under which the rows are written. It must be new for each copy, and belong to no agent. */
   readonly node: string;
 }
 
+/** Returns a `Select` that reads from the database file at `path`. */
 export function selectIn(path: string): Select {
   return async (columns, from, params) => {
     const db = new Database(path, { fileMustExist: true });
@@ -83,7 +87,8 @@ async function* pagesOf({ select, except }: TableCopy, layout: Database): AsyncG
     const source = { from: quoteName(table.rowsTable), key: table.key.map(quoteName), columns };
     for await (const page of pages(select, source)) {
       const rows = page.map((values) => rowOf(table, values, layout, unknown));
-      // Schema versions are adopted one by one, so that what a version has hidden is hidden here too, and can be dropped.
+      // Schema versions are applied one by one, so that the tables and columns which a version hid become hidden in the
+      // copy too, and can still be dropped.
       yield* isOfSchemas ? rows.map((row) => [row]) : [rows];
     }
   }
@@ -97,7 +102,10 @@ async function* pagesOf({ select, except }: TableCopy, layout: Database): AsyncG
   }
 }
 
-/** What a row's state needs besides its table: the definitions of hidden names, and the values of unknown columns. */
+/**
+ * Copies what is needed to encode complete rows into the scratch database `layout`: the definitions of hidden tables
+ * and columns, and the values of unknown columns.
+ */
 async function copyLayout(select: Select, layout: Database): Promise<void> {
   createEngineTables(layout);
   for (const [from, key, column] of [
@@ -117,7 +125,7 @@ interface Source {
   readonly where?: string;
 }
 
-/** Each row has the key, and then the columns. */
+/** Reads a table page by page, in key order. Each row has the key columns first, followed by `columns`. */
 async function* pages(select: Select, { from, key, columns, where = "1" }: Source): AsyncGenerator<SqlValue[][]> {
   let after: SqlValue[] | undefined = [];
   while (after !== undefined) {

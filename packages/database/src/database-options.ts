@@ -1,4 +1,7 @@
-/** Options of a store. */
+/**
+ * The options for opening a `ReplicatedDatabase`, the SQLite file that holds an agent's replica. They say where the
+ * file is, which cluster and node it belongs to, and which schema it starts with.
+ */
 import type { ClusterId, DbId, NodeId } from "@patina/base";
 import type { RowWatch } from "./apply/remote-applier.js";
 import type { StoreLimits } from "./sqlite/limits.js";
@@ -7,18 +10,27 @@ export interface StoreOptions {
   readonly path: string;
   readonly cluster: ClusterId;
   readonly node: NodeId;
-  /** The worker that this store writes for, as owner columns name it. Default: the node's id. */
+  /** This agent's worker name, as it appears in the owner column of its rows. Defaults to the node id. */
   readonly worker?: string;
-  /** Called if the file is new, restored or another node's, so that no version is ever issued twice. */
+  /**
+   * Generates a database id. A file that is new, restored or taken from another node gets a new id, so that it never
+   * reuses version numbers that were issued under the old one.
+   */
   readonly newDbId: () => DbId;
-  /** Any text that differs between a database and its copies, and seldom between two starts of one database. */
+  /**
+   * Identifies where the database runs, so that a clone can be detected. The text must differ between a database and
+   * its copies, and should seldom change across restarts.
+   */
   readonly place?: string;
-  /** The schema files' text, or a function that reads it. Only a new database fails to open if it is unreadable or invalid. */
+  /**
+   * The text of the schema files, or a function that reads it. If it is unreadable or invalid, a new database fails to
+   * open, while an existing database keeps its current schema.
+   */
   readonly schemaSql: string | (() => string);
   readonly limits?: StoreLimits;
   /**
-   * Pages in the write-ahead log at which a commit also checkpoints it; 0 leaves that to `checkpointWal` in another
-   * thread.
+   * The length of the write-ahead log, in pages, at which a commit also writes the log back to the database. Use 0 if a
+   * background thread does that instead.
    */
   readonly walAutocheckpointPages?: number;
   /** Called before each remote row is merged, so that a watchdog can name the row if the merge never ends. */

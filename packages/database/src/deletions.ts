@@ -1,9 +1,12 @@
 /**
- * Decides which deletions are remembered. Tombstones that some member may still need stay. Of the others as many stay
- * as there is room for, because copies that start from a checkpoint, and deltas since an earlier one, need them.
+ * Controls the purging of tombstones, the records of deleted rows, on behalf of the replication code. Names in the code
+ * call a purged deletion "forgotten". A tombstone is always kept while some member may still need it. Other tombstones
+ * are kept for a while if there is room, because incremental checkpoints and replicas that start from a checkpoint need
+ * them.
  *
- * A copy that misses a forgotten deletion may keep a row that all others deleted. So each member says what it has
- * forgotten before it answers, and such a copy then merges all its rows (`merge/merges.ts`).
+ * A replica that has missed a purged deletion would keep a row that all others have deleted. Each member therefore
+ * tells its peers what it has purged before it sends them changes, and an outdated replica then merges all of that
+ * member's rows (`merge/merges.ts`).
  */
 import type { Heads, Hlc, OriginId } from "@patina/base";
 import type { PreparedStatement } from "@patina/sqlite";
@@ -12,12 +15,15 @@ import { rowId } from "./rows/row-codec.js";
 import type { StoreContext } from "./engine.js";
 import { TombstoneCollector } from "./log/tombstone-collector.js";
 
-/** Key in `_patina_meta`: this copy began from a checkpoint and has not caught up with all members since. */
+/** A key in `_patina_meta` that exists from a restore until the replica has caught up with all members. */
 export const FROM_CHECKPOINT = "from-checkpoint";
 
 export class Deletions {
   readonly collector: TombstoneCollector;
-  /** While this is set, tombstones go only when there are too many, and not for their age. */
+  /**
+   * While this is set, tombstones are purged only when there are too many, and not because of their age. The backup
+   * service sets it while lost writes may still be recovered, since those could bring a deleted row back.
+   */
   keepsOld = false;
   readonly #context: StoreContext;
   readonly #read: PreparedStatement;
@@ -34,28 +40,31 @@ export class Deletions {
   }
 
   /**
-   * Every member holds these versions and all that could lose to them. So tombstones of these versions may go if they
-   * are older than `before`, or, beyond the limit of kept tombstones, older than `beforeIfMany`.
+   * Starts a purge. Every member holds the versions up to `heads`, and all older writes that could lose to them. The
+   * tombstones of these versions may be purged if they are older than `before`, or older than `beforeIfMany` when there
+   * are too many. `settled` are the versions that this replica held when it was last complete.
    */
   noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled = heads): void {
     const { origins, quarantine } = this.#context;
-    const [first, last] = [quarantine.capAtOldest(this.keepsOld ? 0n : before), quarantine.capAtOldest(beforeIfMany)];
+    const cutoff = quarantine.capAtOldest(this.keepsOld ? 0n : before);
+    const cutoffIfMany = quarantine.capAtOldest(beforeIfMany);
     const unheld = new Set(this.#context.engine.log.unheld().map(({ table, key }) => rowId(table, key)));
-    this.collector.begin(origins.byIndex(heads), first, last, { heads: settled, unheld });
+    this.collector.begin(origins.byIndex(heads), cutoff, cutoffIfMany, { heads: settled, unheld });
   }
 
+  /** Whether the number of tombstones has passed half of its limit. */
   areMany(): boolean {
     return this.#context.guard.read(() => this.collector.isHalfFull);
   }
 
-  /** Forgets nothing until the next `noteStable`. */
+  /** Suspends purging until the next `noteStable`. */
   pause(): void {
     this.collector.pause();
   }
 
   /**
-   * By origin, the latest version of which a deletion was forgotten, by this member or by a member whose rows it
-   * merged. The map stays the same until more is forgotten.
+   * Returns each origin's latest version with a purged tombstone, including those purged by peers whose rows this
+   * replica has merged. The same map is returned until more is purged.
    */
   forgotten(): Heads {
     const { revision } = this.collector;
@@ -70,27 +79,27 @@ export class Deletions {
     );
   }
 
-  /** The latest stamp of any forgotten deletion, of this member or of a member whose rows it merged. */
+  /** The latest timestamp of any tombstone that was purged here, or by a peer whose rows this replica has merged. */
   get horizon(): Hlc {
     return this.#context.guard.read(() => this.collector.horizon);
   }
 
-  /** See `Forgetting.settled`. */
+  /** Returns the versions that this replica held in full when it purged tombstones. */
   settled(): Heads {
     return this.#context.guard.read(() => this.collector.settled());
   }
 
   /**
-   * Whether this copy began from a checkpoint and has not caught up since: its rows may miss deletions that all others
-   * know.
+   * Whether this replica started from a checkpoint and has not caught up yet. If so, it may still have rows that all
+   * other members have deleted.
    */
   get isFromCheckpoint(): boolean {
     return this.#isFromCheckpoint;
   }
 
   /**
-   * Records that this copy has caught up with every member, and so learns of every deletion from now on. Throws like
-   * `commit`.
+   * Records that this replica has caught up with every member, and so receives every deletion from now on. Throws
+   * `store-busy` or `store-failed`.
    */
   noteCaughtUp(): void {
     if (!this.#isFromCheckpoint) return;

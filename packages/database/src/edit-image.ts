@@ -1,4 +1,11 @@
-/** Changes a restored database before an agent opens it. A delta can carry all changes but merges and lowered stamps. */
+/**
+ * Inspects and edits a restored database file (an image) before any agent opens it. The restore procedures use these
+ * functions to merge two images, to correct timestamps from the future, and to carry current state such as tokens and
+ * drains over into the restored data.
+ *
+ * Most edits are ordinary writes, so they can be uploaded as an incremental checkpoint. Merges and corrected timestamps
+ * cannot.
+ */
 import {
   type Forgetting,
   heldVersions,
@@ -35,14 +42,14 @@ import { deletionOf } from "./workers/worker-rows.js";
 const PART_BYTES = 1 << 20;
 const ROWS_AT_ONCE = 5000;
 
-/** Makes the writes of one edit. */
+/** The identity and the time under which an edit is written. */
 export interface Editor {
-  /** A new id, which no agent has. */
+  /** A new node id that belongs to no agent. */
   readonly node: string;
   readonly wallMs: number;
 }
 
-/** `files` count as an agent's schema files do. By default the image keeps its schema. */
+/** Opens an image for writing. `files` is treated like an agent's schema files, and defaults to the image's schema. */
 export function openImage(path: string, node = NOBODY, files?: string): SqliteStore {
   const { cluster: name, generation, schema } = reading(path, readFacts);
   const schemaSql = files ?? schema.sql;
@@ -69,7 +76,7 @@ function reading<T>(path: string, work: (db: Database) => T): T {
   }
 }
 
-/** An empty database of the cluster `name`. */
+/** Creates an empty database for the cluster `name`. */
 export function createImage(path: string, name: string, schemaSql: string): void {
   new SqliteStore({ path, cluster: { name, generation: 1 }, node: NOBODY, newDbId: () => NO_DB, schemaSql }).close();
 }
@@ -78,22 +85,25 @@ export function hasAppliedSchema(path: string): boolean {
   return reading(path, schemaHistory).length > 0;
 }
 
-/** Why the database's rows do not allow a schema that only adds to its own; undefined if they do. Changes nothing. */
+/**
+ * Tests a schema that extends the database's own, without changing anything. Returns the reason why the existing rows
+ * violate it, or undefined if they do not.
+ */
 export function trySchema(path: string, sql: string): string | undefined {
   return reading(path, (db) => refusalOfTrial(db, parseSchema(sql))?.message);
 }
 
-/** Counts the rows. */
+/** Describes the image for a manifest. This reads all tables in order to count their rows. */
 export function describeImage(path: string): ImageFacts {
   return reading(path, (db) => readFacts(db, "with rows counted"));
 }
 
-/** Rows as arrays. Only for the engine's own queries. */
+/** Runs an internal query, and returns the rows as arrays. Never pass it a user's SQL. */
 export function queryImage(path: string, sql: string): SqlValue[][] {
   return reading(path, (db) => db.prepare(sql).raw().all() as SqlValue[][]);
 }
 
-/** Gives `path` everything that either database has, as two agents would that meet. */
+/** Merges the other database into `path`, with the same result as replication between two agents. */
 export function mergeImages(path: string, otherPath: string): void {
   withStore(path, (target) => withStore(otherPath, (source) => pullInto(target, source)));
   // The other database's schema files may have added tables or columns, whose rows would otherwise stay hidden.
@@ -127,7 +137,10 @@ function pullVersions(target: SqliteStore, source: SqliteStore, isWanted: (origi
   }
 }
 
-/** Adds the other database's versions of the origins that `admits` accepts by their latest stamp, unless it has forgotten deletions among them. */
+/**
+ * Copies the changes of selected origins from the other database. `admits` selects them, given each origin's latest
+ * timestamp. An origin is skipped if the other database has purged one of its deletions that `path` has not received.
+ */
 export function mergeOrigins(path: string, otherPath: string, admits: (origin: string, hlc: Hlc) => boolean): void {
   const rows = queryImage(otherPath, "SELECT origin, CAST(hlc AS TEXT) FROM _patina_origins") as [string, string][];
   const admitted = new Set(rows.flatMap(([origin, hlc]) => (admits(origin, BigInt(hlc)) ? origin : [])));
@@ -140,18 +153,21 @@ export function mergeOrigins(path: string, otherPath: string, admits: (origin: s
   withStore(path, (target) => withStore(otherPath, (source) => pull(target, source)));
 }
 
-/** The deletions in `soundPath` that stamps from the future have beaten in `path`. */
+/** Returns the deletions that `soundPath` has, but that lost to rows with future timestamps in `path`. */
 export function deletionsBeatenIn(path: string, soundPath: string, nowMs: number): RowWrite[] {
   return reading(path, (db) => reading(soundPath, (sound) => beatenDeletions(db, sound, hlcFromMs(nowMs))));
 }
 
-/** Lowers all later stamps to the editor's time, and then writes `rows`. */
+/** Lowers all timestamps that are later than the editor's time to that time, and then writes `rows`. */
 export function restampImage(path: string, rows: readonly RowWrite[], { node, wallMs }: Editor): void {
   reading(path, (db) => lowerStamps(db, hlcFromMs(wallMs)));
   withStore(path, (store) => commit(store, wallMs, rows), node);
 }
 
-/** A row was deleted if the source holds its version, and lacks the row. */
+/**
+ * Removes the rows that the source has deleted but no longer has tombstones for. A row must have been deleted if the
+ * source holds the version that wrote it, but lacks the row.
+ */
 function removeForgotten(target: SqliteStore, source: SqliteStore, { settled, horizon }: Forgetting): void {
   let after: Uint8Array | undefined;
   do {
@@ -168,20 +184,24 @@ function removeForgotten(target: SqliteStore, source: SqliteStore, { settled, ho
   for (let isDone = false; !isDone;) ({ isDone } = target.merges.sweep(versions, horizon, ROWS_AT_ONCE));
 }
 
+/** The cluster's current state, which a restore carries over into the next generation. */
 export interface Succession extends Editor {
-  /** The nodes that stay members. The next generation waits for no other. */
+  /** The nodes that remain members. The next generation does not wait for any other node. */
   readonly members: ReadonlySet<string>;
   /** The rows of all valid tokens; undefined to keep those of the image. */
   readonly tokens: readonly RowWrite["values"][] | undefined;
-  /** The rows of today's drains and removals; undefined to keep those of the image. */
+  /** The rows of the current drains and removals, or undefined to keep those in the image. */
   readonly orders?: readonly RowWrite["values"][] | undefined;
-  /** The rows of today's events, with that of this restore. */
+  /** The rows of the current event log, including the event for this restore. */
   readonly events?: readonly RowWrite[];
-  /** The image goes to another store, which lacks the checkpoints that it remembers. */
+  /** Set if the image is copied to another object store, which lacks the checkpoints that the image refers to. */
   readonly isCopy: boolean;
 }
 
-/** Replaces what must not go back in time with the data. Returns the origin of these writes. */
+/**
+ * Replaces the records that must not go back in time with the data. For example, a token that was revoked after the
+ * checkpoint must stay revoked. Returns the origin of these writes.
+ */
 export function prepareSuccession(path: string, succession: Succession): string {
   const { members, tokens, orders, events = [], isCopy, node: editor, wallMs } = succession;
   const edit = (store: SqliteStore): string => {
@@ -213,13 +233,13 @@ export function prepareSuccession(path: string, succession: Succession): string 
   return withStore(path, edit, editor);
 }
 
-/** The tokens whose revocation the database remembers. */
+/** Returns the ids of the revoked tokens for which the database still has a tombstone. */
 export function revokedIn(path: string): ReadonlySet<string> {
   const keys = queryImage(path, `SELECT key FROM _patina_tombstones WHERE tbl = '${TOKENS.table}'`);
   return new Set(keys.map(([key]) => String(decodeKey(key as Uint8Array, defaultStoreLimits.rowBytesMax)[0])));
 }
 
-/** Writes these rows of the other database's table of tokens, where `path` lacks them. */
+/** Copies the rows with these ids from the other database's token table, unless `path` already has them. */
 export function copyTokens(path: string, otherPath: string, ids: ReadonlySet<string>, { node, wallMs }: Editor): void {
   const had = new Set(queryImage(path, `SELECT id FROM ${TOKENS.rows}`).map(String));
   const sql = `SELECT id, name, scope, hash, expires FROM ${TOKENS.rows}`;
@@ -235,7 +255,10 @@ export function revokeIn(path: string, tokens: ReadonlySet<string>, { node, wall
   if (tokens.size > 0) withStore(path, edit, node);
 }
 
-/** These rows would otherwise pass again once a new host has the worker's name. */
+/**
+ * Returns deletions for the rows of removed workers. Their machines would otherwise count as healthy again as soon as a
+ * new host took the worker's name.
+ */
 function rowsOfRemoved(store: SqliteStore): RowWrite[] {
   return [...store.orders.all()].flatMap(([worker, { removal }]) =>
     removal === undefined
@@ -247,6 +270,7 @@ function rowsOfRemoved(store: SqliteStore): RowWrite[] {
   );
 }
 
+/** Returns the writes that cancel all administrative state in the image, such as drains and removals. */
 function liftings({ orders }: SqliteStore, wallMs: number): RowWrite[] {
   return [...orders.all()].flatMap(([worker, given]) =>
     (Object.keys(given) as OrderKind[]).map((kind) => orders.lifting(worker, kind, wallMs)),
@@ -270,7 +294,10 @@ function commit(store: SqliteStore, wallMs: number, rows: readonly RowWrite[]): 
   }
 }
 
-/** Lets the agent of the replaced database `formerPath` write its rows again that a guess has dropped in `path`. */
+/**
+ * Handles a restored image in which this host's rows were dropped by an automatic removal. The rows are saved from the
+ * host's previous database, `formerPath`, so that its agent can rewrite them.
+ */
 export function keepDroppedRows(path: string, formerPath: string): void {
   const hasOrders =
     queryImage(path, `SELECT 1 FROM sqlite_schema WHERE name = '${rowsTable(ORDERS.table)}'`).length > 0;

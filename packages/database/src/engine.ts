@@ -1,6 +1,8 @@
 /**
- * Everything that depends on the schema: prepared statements, capture triggers, the writer, the applier and the
- * readers. A schema change replaces the engine; holdings, digest, clock and recent changes stay.
+ * Builds and connects all parts of a database that depend on its schema: the prepared statements, the triggers that
+ * capture users' writes, the local writer, the applier of replicated changes, and the readers. Together they are called
+ * the engine. `ReplicatedDatabase` replaces its engine after each schema change, while the version vector, the digest,
+ * the clock and the cache of recent changes stay.
  */
 import type { HlcClock, OriginId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -39,10 +41,11 @@ import { type SyncState, Transactions } from "./sqlite/transactions.js";
 import { forgetTemporary } from "./sqlite/forget-temporary.js";
 import type { WriteGuard } from "./sqlite/write-guard.js";
 
+/** The parts of a database that survive a schema change. */
 export interface EngineParts {
-  /** Runs users' SQL, with capture triggers. */
+  /** The connection that runs users' SQL. It has triggers that capture the changed rows. */
   readonly sql: Database;
-  /** Does all other work. */
+  /** The connection for all other work. It has no triggers. */
   readonly plain: Database;
   readonly unknownData: UnknownData;
   readonly origins: Origins;
@@ -60,7 +63,7 @@ export interface EngineParts {
   readonly needsStamp: NeedsStamp;
 }
 
-/** What the parts of a store share. A schema change replaces the engine, so they read `engine` anew for each call. */
+/** The state that all parts of a database share. They must not cache `engine`, because a schema change replaces it. */
 export interface StoreContext extends EngineParts {
   readonly guard: WriteGuard;
   engine: Engine;
@@ -146,7 +149,7 @@ export class Engine {
     return this.#tables;
   }
 
-  /** Finds a table by its name in any case, as SQL does. */
+  /** Finds a table by name, ignoring case as SQL does. */
   findTable(name: string): Table | undefined {
     const exact = this.#tables.get(name);
     if (exact !== undefined) return exact;

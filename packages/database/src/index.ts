@@ -1,19 +1,23 @@
 /**
- * Replicated tables on better-sqlite3: one SQLite file that all members keep equal. This package owns the file's format, and the
- * rule that merges two states of a row. It must not talk to peers or decide when to replicate, and callers pass it the time.
+ * An agent's database: one SQLite file with the tables that all members of a cluster replicate. This package defines
+ * the file's format, and the rule that merges two states of a row. It never talks to peers, decides when to replicate,
+ * or reads a clock; callers pass it the time.
  *
- *   replicated-database.ts   the store as agents and drivers use it; engine.ts connects the parts for one schema
- *   tables/           the schema: parsing, versions, changes, hidden tables, the engine's own tables
- *   migration/        adopting a new schema, moving data to its place, erasing dropped data
+ *   replicated-database.ts   the class that agents use; engine.ts connects its parts for one schema
+ *   tables/           the schema (parsing, versions, changes, hidden tables), and Patina's system tables
+ *   records/          the kinds of records in the system tables
+ *   migration/        adopting a new schema, moving data into it, erasing dropped data
  *   rows/             reading, writing and encoding rows; rows of unknown tables, values of unknown columns
- *   write/            local writes: whole objects, users' SQL, hand-overs
- *   apply/            remote changes: merging rows, retrying quarantined changes
- *   owners/           which worker owns a row, and what happens when two write it
- *   log/              held versions, the change log, the digest, snapshots, tombstones, the quarantine
- *   check/            comparing rows with their digest and with other copies
- *   files/            images, deltas, salvage
+ *   write/            local writes: whole objects, users' SQL, changes of owner
+ *   apply/            replicated changes: merging rows, retrying quarantined changes
+ *   merge/            merging a peer's whole replica
+ *   owners/           which worker owns a row, and what happens when two workers write it
+ *   workers/          finding, dropping and rewriting the rows of one worker
+ *   log/              the version vector, the change log, the digest, snapshots, tombstones, the quarantine
+ *   check/            comparing rows with their digest and with other replicas
+ *   files/            checkpoint files (images and deltas), and the rows saved before a restore
  *   sqlite/           connections, transactions, limits, errors
- *   sql/              which of users' SQL is accepted
+ *   sql/              analysing users' SQL, and deciding what is allowed
  *   proof/, testing/  model-based tests, crashes and faults
  */
 export { type Bucket, type BucketRow, readBucket } from "./check/bucket.js";

@@ -1,7 +1,8 @@
 /**
- * Repairs rows that differ from what this member once committed, with a peer's copy of the same bucket. A row that was
- * changed around the engine gets its state back, a deleted row returns, and a row that the engine never wrote is
- * removed. Stamps stay as they are and nothing is gossiped, since the peers' rows are right.
+ * Repairs damaged rows from a peer's copy, for `patina verify --scrub --repair`. It works on one bucket at a time,
+ * which is a group of a table's rows with a common checksum in the digest. A row that was changed or deleted directly
+ * in the SQLite file is restored, and a row that Patina never wrote is removed. The repair creates no new timestamps
+ * and is not replicated, because the peers' rows are already correct.
  */
 import { type ChangedRow, compareStamps, holds, must, type Stamp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -100,9 +101,10 @@ function repairRow(
       { ...clock, hash },
       here,
     );
-    // A sweep may have found the row missing and dropped its key from the log.
+    // The change log's sweep may have removed the row's key while the row was missing, so the key is logged again.
     parts.log.appendMore(parts.db, clock.origin, theirs.version, [{ table: table.name, key: keyBytes }]);
-    // The digest still counts a row that vanished or lost its clock. Any other state replaces the one that was counted.
+    // The digest still includes the hash of a row that vanished or lost its timestamp, so it needs no change then.
+    // Otherwise the new hash replaces the old one.
     digest.add(table.name, keyBytes, here?.clock === undefined ? 0n : hash - here.clock.hash);
     return { table: table.name, key, kind: "upsert", appBefore, app: rows.appOf(key, values) };
   }

@@ -1,11 +1,13 @@
 /**
- * The store: a cluster's tables in one SQLite file, with everything that replicates them. Calls are synchronous, and
- * results are committed. The caller passes the time to each call and the node's identity to the constructor.
+ * An agent's database: the cluster's tables in one SQLite file, together with the bookkeeping for replication. Each
+ * transaction is identified by its origin (the writer) and its version (a sequence number), and the database "holds"
+ * the versions that it has applied. All methods are synchronous and have committed when they return, and callers pass
+ * in the time.
  *
- * Two connections, never used at the same time: `sql` runs users' SQL under capture triggers; `plain` writes whole
- * objects and merges remote changes, without triggers. Local writes sync the write-ahead log, so acknowledged writes
- * survive a power loss. Remote changes may be lost with the power, but then their holdings are lost too, and
- * anti-entropy fetches them again.
+ * Two connections are used, never at the same time: `sql` runs users' SQL with triggers that capture the changed rows,
+ * and `plain` writes whole objects and replicated changes without triggers. Local writes are synced to disk, so an
+ * acknowledged write survives a power failure. Replicated changes can be lost in a power failure, but then the record
+ * of holding them is lost too, so they are fetched again.
  */
 import { existsSync } from "node:fs";
 import {
@@ -87,7 +89,7 @@ export class SqliteStore {
   readonly owners: Owners;
   readonly schemas: Schemas;
   readonly merges: Merges;
-  /** Which deletions this member remembers and which it has forgotten. */
+  /** Controls the purging of tombstones, and records what has been purged. */
   readonly deletions: Deletions;
   readonly repairs: Repairs;
   readonly apps: Apps;
@@ -102,7 +104,7 @@ export class SqliteStore {
   /** Machines that moved to or from another region. */
   readonly moves: MoveNotes;
   readonly #active: ActiveSchema;
-  /** Calls of `maintain` so far. */
+  /** Counts the calls of `maintain`, so that its tasks can take turns. */
   #turn = 0;
   #flushedMark: number | undefined;
 
@@ -114,7 +116,8 @@ export class SqliteStore {
     const limits = options.limits ?? defaultStoreLimits;
     const { schemaSql } = options;
     const readFiles = (): Schema => parseSchema(typeof schemaSql === "string" ? schemaSql : schemaSql());
-    if (!existsSync(options.path)) assertUsable(readFiles()); // An empty file would keep the next start from restoring.
+    // Validate the schema before creating the file. A leftover empty file would keep the next start from restoring.
+    if (!existsSync(options.path)) assertUsable(readFiles());
     const [sql, plain] = openBoth(options.path, limits, options.walAutocheckpointPages ?? 1000);
     this.#sql = sql;
     this.#plain = plain;
@@ -184,20 +187,26 @@ export class SqliteStore {
     return this.#guard.failure !== undefined;
   }
 
-  /** Tries writes again after a full disk. The engine is made anew, since its sweeps have noted progress that was undone. */
+  /**
+   * Accepts writes again after a full disk. The engine is rebuilt, because its maintenance tasks may remember progress
+   * that was rolled back.
+   */
   resume(): void {
     if (this.#guard.resume()) this.#active.rebuild();
   }
 
   /**
-   * Moves the write-ahead log into the file. After a failed sync, pages of the log may exist only in the kernel's cache, and a loss
-   * of power would take all later commits with them. Throws like `commit`.
+   * Writes the write-ahead log back to the database, and truncates it. After a failed sync, pages of the log may exist
+   * only in the kernel's cache, and a power failure would then lose all later commits too. Throws like `commit`.
    */
   emptyLog(): void {
     this.#guard.write(() => this.#plain.pragma("wal_checkpoint(TRUNCATE)"));
   }
 
-  /** Goes on under a new database id. The old id's versions stay, like another writer's. Throws like `commit`. */
+  /**
+   * Switches to a new database id, and thus a new origin. The old origin's versions are kept like those of any other
+   * writer. Throws like `commit`.
+   */
   renew(): void {
     const [node, id] = [originNode(this.origin), this.#newDbId()];
     const rename = (db: Database): void => {
@@ -211,9 +220,11 @@ export class SqliteStore {
   }
 
   /**
-   * Commits local writes in one durable transaction, with an outcome for each. Throws `store-busy` if none was kept and
-   * a retry may help, and `store-failed` if the file takes no more writes: then every later call throws the same. Unless the
-   * disk was full, only reopening the file shows whether these writes were kept.
+   * Commits local writes in one durable transaction, and returns an outcome for each.
+   *
+   * Throws `store-busy` if nothing was committed and a retry may help. Throws `store-failed` if the file can no longer
+   * be written, and every later call then throws the same error. In that case, unless the disk was merely full, only
+   * reopening the file shows whether the writes were committed.
    */
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
     const outcomes = this.#guard.write(() => this.#engine.writer.commit(this.schemas.withRecords(writes), wallMs));
@@ -225,7 +236,10 @@ export class SqliteStore {
     return outcomes;
   }
 
-  /** Whether a commit with `isLate` can count the cost of these statements. Without `isLate` it runs any, and nothing could stop them. */
+  /**
+   * Whether these statements are simple enough for `commit` to limit their cost while they run. The limit applies only
+   * to a write with `isLate`. Without `isLate`, `commit` runs any statement, and nothing can interrupt it.
+   */
   isCountable(statements: readonly Statement[]): boolean {
     return this.#engine.cheap.includes(statements);
   }
@@ -249,7 +263,7 @@ export class SqliteStore {
     return this.#complete(outcome);
   }
 
-  /** About `bytesMax` of all rows, from cursor `after` on. Throws `store-failed`. */
+  /** Reads the next piece of a snapshot of all rows, of about `bytesMax` bytes. Throws `store-failed`. */
   snapshot(after: Uint8Array | undefined, bytesMax: number): SnapshotPiece {
     return this.#guard.read(() => this.#engine.snapshot.piece(after, bytesMax));
   }
@@ -264,12 +278,15 @@ export class SqliteStore {
     });
   }
 
-  /** Changes with every write to the file. */
+  /** A counter that increases with every write to the file. */
   get writeMark(): number {
     return totalChanges(this.#plain) + totalChanges(this.#sql);
   }
 
-  /** Another thread has synced the write-ahead log, and began at this `writeMark`. Until the next write, `makeDurable` waits for no disk. */
+  /**
+   * Records that another thread has synced the write-ahead log. `writeCount` is the value of `writeMark` when that sync
+   * began. If nothing has been written since, `makeDurable` can skip its own sync.
+   */
   noteFlushed(mark: number): void {
     this.#flushedMark = mark;
   }
@@ -287,8 +304,8 @@ export class SqliteStore {
   }
 
   /**
-   * The held versions among `wanted`, oldest first, about `bytesMax` of them, or fewer if `lookups` run out. Throws `store-failed` if they cannot be
-   * read.
+   * Rebuilds those of the `wanted` versions that the database holds, oldest first. It stops at about `bytesMax` bytes,
+   * or when the budget of row `lookups` is used up. Throws `store-failed` if the rows cannot be read.
    */
   extract(origin: OriginId, wanted: Ranges, bytesMax: number, lookups?: Lookups): Extract {
     const recent = (version: number): Change | undefined => this.#recent.get(origin, version);
@@ -307,8 +324,9 @@ export class SqliteStore {
   }
 
   /**
-   * The digest of everything: members with equal holdings must have equal digests. Undefined while this state may
-   * differ from a peer's: a dependency is missing, a change is in quarantine, or dropped data is being erased.
+   * Returns the digest of all tables, which must be equal on members that hold the same versions. Returns undefined
+   * while it may legitimately differ: a dependency is missing, a change is in quarantine, or dropped data is being
+   * erased.
    */
   comparableDigest(): string | undefined {
     return this.isComplete && this.quarantinedCount() === 0 && this.#engine.eraser.isDone
@@ -316,12 +334,15 @@ export class SqliteStore {
       : undefined;
   }
 
-  /** Whether all versions are held that the rows depend on. If not, a row may be missing that was never deleted. */
+  /** Whether the database holds every version that its rows depend on. If not, it may lack rows that nobody deleted. */
   get isComplete(): boolean {
     return this.#context.origins.isComplete;
   }
 
-  /** By origin, the last version that is held or that the rows depend on. Rows read back from here depend on it too. */
+  /**
+   * Returns each origin's latest version that the database holds or depends on. A peer that receives changes rebuilt
+   * from these rows inherits these dependencies.
+   */
   dependencies(): Heads {
     return this.#context.origins.dependencies();
   }
@@ -330,7 +351,7 @@ export class SqliteStore {
     return Object.fromEntries(this.#context.digest.tables());
   }
 
-  /** The highest stamp issued or observed. */
+  /** The latest timestamp that this database has issued or seen. */
   highWater(): Hlc {
     return this.#context.clock.high;
   }
@@ -339,24 +360,24 @@ export class SqliteStore {
     return [...this.#active.columns(table)];
   }
 
-  /** Runs the engine's own queries and returns rows as arrays. Never pass users' SQL: it would block this thread. */
+  /** Runs an internal query, and returns the rows as arrays. Never pass a user's SQL, which could block this thread. */
   read(sql: string, params: readonly SqlValue[] = []): SqlValue[][] {
     return this.#active.statement(sql).all(...params) as SqlValue[][];
   }
 
-  /** Like `read`, for a caller that may stop early. It must not use the store until it has. */
+  /** Like `read`, but lazy. The caller must not use the database until it has stopped iterating. */
   rows(sql: string, params: readonly SqlValue[]): Iterable<SqlValue[]> {
     return this.#active.statement(sql).iterate(...params) as Iterable<SqlValue[]>;
   }
 
   /**
-   * Does a slice of housekeeping, short enough for the thread that gossips. False if there is nothing to do. Call it
-   * regularly: the sizes of the log, the tombstones and the quarantine depend on it. Throws like `commit`.
+   * Does one batch of housekeeping that is short enough for the main thread, and returns false if there was nothing to
+   * do. Call it regularly, or the log, the tombstones and the quarantine keep growing. Throws like `commit`.
    */
   maintain(keysMax: number): boolean {
     this.#active.adoptIfPostponed();
     const { eraser, quarantineSweep, log, transactions } = this.#engine;
-    // The collector looks at tombstones that must stay again and again, so the log takes turns with it.
+    // The tombstone collector keeps revisiting tombstones that must stay, so it takes turns with the log's sweep.
     const due = eraser.isDue ? [eraser] : [this.deletions.collector, log].filter(({ isDue }) => isDue);
     const sweeper = due[this.#turn++ % due.length];
     // The quarantine is always due under a flood of writes, so it runs beside the others, not in turn.
@@ -367,7 +388,7 @@ export class SqliteStore {
     return true;
   }
 
-  /** Reacts to changes of the engine's own replicated tables. Returns rows that a new schema made visible. */
+  /** Refreshes in-memory state after system tables have changed. Returns the rows that a new schema made visible. */
   #onSystemRows(rows: readonly ChangedRow[]): readonly ChangedRow[] {
     for (const { table, key } of rows) {
       if (table === MEMBERS_TABLE.name) this.members.reload(String(key[0]));

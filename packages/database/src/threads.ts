@@ -1,6 +1,7 @@
 /**
- * What threads and processes need that open no store. This entry loads much faster than the whole package, and every
- * agent starts several threads.
+ * A lightweight entry point of this package, for worker threads and child processes that analyse SQL but do not open a
+ * `ReplicatedDatabase`. It loads much faster than the whole package, which matters because every agent starts several
+ * threads.
  */
 export { decodeKey } from "./rows/row-codec.js";
 export { parseSchema } from "./tables/schema.js";

@@ -1,10 +1,14 @@
-/** Matches the names in a file with the columns of a table: `Memory MB`, `memoryMb` and `memory-mb` all mean `memory_mb`. */
+/**
+ * Matches the field names in an imported file with the columns of the target table. Case and word separators are
+ * ignored, so `Memory MB`, `memoryMb` and `memory-mb` all match `memory_mb`. The user can assign other fields with
+ * `--map COLUMN=FIELD`.
+ */
 import { AppError, printable } from "@patina/base";
 import { type Column, kindOf, type TableSchema, type TypedColumn } from "@patina/database";
 
 export type ImportColumn = Column & TypedColumn;
 
-/** A name without its case and the characters between its words. */
+/** Normalises a name by lower-casing it and removing spaces, underscores, hyphens and invisible characters. */
 export function plainName(name: string): string {
   return name
     .normalize()
@@ -19,7 +23,7 @@ export class ColumnNames {
   /** The field that `--map` names for a column. */
   readonly mapped = new Map<ImportColumn, string>();
   readonly #exact = new Map<string, ImportColumn>();
-  /** Undefined where two columns differ only in their spelling. */
+  /** The columns by normalised name. The value is undefined if the name is ambiguous, as for `a_b` and `ab`. */
   readonly #plain = new Map<string, ImportColumn | undefined>();
 
   /** Throws `bad-request` for a mapping to a column that does not exist. */
@@ -46,6 +50,7 @@ export class ColumnNames {
     return this.#exact.get(name) ?? this.#exact.get(name.trim().toLowerCase()) ?? this.#plain.get(plainName(name));
   }
 
+  /** Returns the error for a field that matches no column. */
   unknown(name: string, code: "bad-request" | "sql-error"): AppError {
     return new AppError(code, `table ${this.table.name} has no column named ${printable(name.slice(0, 100))}`, {
       hint: `${this.#listed()} --map COLUMN=FIELD takes a field with another name, and --ignore-unknown leaves the others out.`,

@@ -1,4 +1,8 @@
-/** Copies the replicated tables of a Corrosion agent's database into a region. It reads one snapshot, so Corrosion may go on running. */
+/**
+ * Imports the data of Corrosion, another system that replicates SQLite, for users who migrate to Patina. It reads the
+ * replicated tables from a Corrosion agent's database file, and writes their rows to a region through the API. All
+ * tables are read from one snapshot, so Corrosion can keep running.
+ */
 import { type PatinaClient, stringifyExactly } from "@patina/api";
 import { AppError, asAppError, messageOf, type SqlValue, valueToJson } from "@patina/base";
 import { API } from "@patina/contract";
@@ -18,11 +22,11 @@ export interface CopiedTable {
 export interface CopyOptions {
   /** Also deletes the rows of the copied tables that Corrosion does not have. */
   readonly isPruned: boolean;
-  /** Prunes even by a copy that lacks versions. */
+  /** Allows pruning even if the Corrosion agent has not caught up with its cluster, and so may lack rows. */
   readonly allowsGaps: boolean;
   /** Tables to leave out. */
   readonly without: readonly string[];
-  /** With `isPruned`: gets the number of rows to delete by table, and returns whether to go on. */
+  /** Called before a pruning import with the number of rows to delete in each table. Returns whether to continue. */
   readonly confirm?: (deletions: ReadonlyMap<string, number>) => Promise<boolean>;
   readonly onNote: (text: string) => void;
 }
@@ -32,7 +36,7 @@ const REPLICATED = `SELECT name FROM sqlite_schema AS own WHERE type = 'table'
   AND EXISTS (SELECT 1 FROM sqlite_schema WHERE name = own.name || '__crsql_clock') ORDER BY name`;
 const KEYS_PER_PAGE = 1000;
 
-/** Writes nothing unless every column has its place, and every number keeps its type. */
+/** Copies the tables. Nothing is written unless the region has every column, and every number will keep its type. */
 export async function copyCorrosion(
   path: string,
   connect: () => Promise<PatinaClient>,
@@ -125,7 +129,10 @@ function matchAll(db: Database, names: readonly string[], tables: readonly Table
   });
 }
 
-/** Or what the region lacks, in words. `table_info` leaves out generated columns, which the region computes itself. */
+/**
+ * Finds the region's table for a Corrosion table, or returns a description of what the region lacks. `table_info`
+ * leaves out generated columns, which the region computes itself.
+ */
 function match(db: Database, name: string, tables: readonly TableSchema[]): Match | string {
   const found = db.prepare("SELECT name, pk FROM pragma_table_info(?) ORDER BY pk").all(name) as {
     name: string;
@@ -155,7 +162,10 @@ async function* linesOf(db: Database, table: string, columns: readonly string[])
   }
 }
 
-/** Keys travel as SQLite's own literals, which keep their types. */
+/**
+ * Counts the region's rows that Corrosion does not have, and deletes them if `mayWrite` is set. Keys are transferred as
+ * SQL literals, which preserve their types.
+ */
 async function prune(db: Database, table: TableSchema, client: PatinaClient, mayWrite: boolean): Promise<number> {
   const [name, key] = [quoteName(table.name), table.key.map(quoteName).join(", ")];
   const select = `SELECT ${table.key.map((column) => `quote(${quoteName(column)})`).join(" || ', ' || ")} FROM ${name}`;

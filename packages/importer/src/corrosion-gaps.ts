@@ -1,4 +1,8 @@
-/** Reads from a Corrosion agent's own tables whether it has caught up with its cluster. */
+/**
+ * Checks whether a Corrosion agent has caught up with its cluster, by reading the bookkeeping tables in its database.
+ * An import from Corrosion does this first. An agent that is behind lacks rows, and `--prune` would wrongly delete
+ * those rows from Patina.
+ */
 import type { Database } from "@patina/sqlite";
 
 const COUNTS = [
@@ -14,7 +18,7 @@ const COUNTS = [
   },
 ];
 
-/** The versions that the agent knows of and has not applied, in words; undefined if there are none. */
+/** Describes the transactions that the agent knows of but has not applied. Returns undefined if there are none. */
 export function gapsIn(db: Database): string | undefined {
   const found = COUNTS.flatMap(({ table, what, sql }) => {
     const columns = db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table);

@@ -1,6 +1,8 @@
 /**
- * Finds the values that an import would change. Rows travel as JSON, in which an agent reads 1.0 as 1, and infinity is text. A column with
- * a numeric type restores them, but one without a type, or of the type BLOB, stores what arrives.
+ * Stops an import from Corrosion that would change the type of REAL values. Rows are sent as JSON, in which an agent
+ * reads 1.0 as the integer 1, and infinity is sent as text. A column with a numeric type converts such values back. A
+ * column without a type, or of type BLOB, would store them as they arrive, so those columns are checked before the
+ * import.
  */
 import { AppError } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -11,7 +13,7 @@ interface Copied {
   readonly columns: readonly string[];
 }
 
-/** Throws `bad-request`, which names every such column. */
+/** Throws `bad-request` with a list of the columns whose values would change. */
 export function assertRealsAreKept(db: Database, path: string, copied: readonly Copied[]): void {
   const found = copied.flatMap(({ table, columns }) =>
     table.columns
@@ -30,7 +32,7 @@ export function assertRealsAreKept(db: Database, path: string, copied: readonly 
   );
 }
 
-/** Infinity counts as whole. */
+/** Counts a column's REAL values that have no fraction, including infinity. */
 function wholeRealsIn(db: Database, table: string, name: string): number {
   const column = quoteName(name);
   const sql = `SELECT count(*) FROM ${quoteName(table)} WHERE typeof(${column}) = 'real' AND ${column} = round(${column})`;

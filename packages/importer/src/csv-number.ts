@@ -1,10 +1,13 @@
-/** Numbers as spreadsheets write them in different countries. One that has two readings is refused until a flag decides. */
+/**
+ * Parses the numbers in a CSV file, which spreadsheets write differently in different countries: 1,234.5 or 1.234,5. A
+ * number that could be read in two ways is rejected until the user chooses one with `--decimal`.
+ */
 import { AppError, quoted } from "@patina/base";
 import type { TypedColumn } from "@patina/database";
 import type { ReadFlags } from "./source.js";
 
 export interface NumberStyle extends Pick<ReadFlags, "decimal"> {
-  /** Spreadsheets separate fields by semicolons where the comma is the decimal sign. */
+  /** The file's field separator. A semicolon suggests that the comma is the decimal sign. */
   readonly delimiter: string;
 }
 
@@ -12,11 +15,14 @@ const WRITTEN = {
   point: /^([+-]?(?:\d*|[1-9]\d{0,2}(?:[,'’\s]\d{2,3})*[,'’\s]\d{3}))(?:\.(\d*))?(e[+-]?\d+)?$/i,
   comma: /^([+-]?(?:\d*|[1-9]\d{0,2}(?:[.'’\s]\d{3})+))(?:,(\d*))?(e[+-]?\d+)?$/i,
 };
-/** A thousand and more in one country, and less than that in the next. */
+/** Matches a number such as 1,234, which is above a thousand in some countries, and just above one in others. */
 const AMBIGUOUS = /^[+-]?[1-9]\d{0,2}[.,]\d{3}$/;
 const SAY_WHICH = "Say how the file writes numbers: --decimal point for 1,234.5, or --decimal comma for 1.234,5.";
 
-/** The field with a decimal point and without separators of thousands. Other text is left for the column's rule. Throws `bad-request`. */
+/**
+ * Rewrites a number with a decimal point and without thousands separators. Text that is not a number is passed through
+ * for `columnValue` to judge. Throws `bad-request` if the number is ambiguous or may have lost digits.
+ */
 export function csvNumber({ name, kind }: TypedColumn, field: string, { decimal, delimiter }: NumberStyle): string {
   const refuse = (why: string, hint: string): AppError =>
     new AppError("bad-request", `${name} is ${quoted(field)}, ${why}`, { hint, details: { field: name } });
@@ -27,8 +33,10 @@ export function csvNumber({ name, kind }: TypedColumn, field: string, { decimal,
   if (decimal === undefined && AMBIGUOUS.test(text) && (delimiter === ";" || kind === "integer")) {
     throw refuse("which may have decimals or thousands", SAY_WHICH);
   }
-  const evident = byPoint === text ? text : delimiter === ";" ? byComma : undefined;
-  const number = decimal === undefined ? evident : { point: byPoint, comma: byComma }[decimal];
+  let number: string | undefined;
+  if (decimal !== undefined) number = decimal === "point" ? byPoint : byComma;
+  else if (byPoint === text) number = text;
+  else if (delimiter === ";") number = byComma;
   if (number === undefined)
     throw refuse(`not a number${decimal === undefined ? "" : ` with a decimal ${decimal}`}`, SAY_WHICH);
   if (kind === "integer" && isShortened(number)) {
@@ -45,7 +53,7 @@ function readAs(decimal: keyof typeof WRITTEN, text: string): string | undefined
   return whole?.replace(/[^\d+-]/g, "").concat(fraction === undefined ? "" : `.${fraction}`, exponent);
 }
 
-/** Spreadsheets write 123456789012 as 1.23457E+11. */
+/** Detects lost digits, as when a spreadsheet exports 123456789012 as 1.23457E+11. */
 function isShortened(number: string): boolean {
   const [, fraction = "", exponent = "0"] = /\.(\d+)e\+?(\d+)$/i.exec(number) ?? [];
   return Number(exponent) > fraction.length;

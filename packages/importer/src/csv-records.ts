@@ -1,6 +1,7 @@
 /**
- * Reads the records of a CSV file, each on its own: a record that breaks the rules of quoting takes no other record with it, however far
- * its quotation seems to reach. Memory is limited by the largest record.
+ * A streaming CSV parser for imports, which splits bytes into records and fields. After a quoting mistake, it reports
+ * only the record's first line as invalid and continues on the next line, so an unclosed quote does not swallow the
+ * following records. Its memory use is bounded by the largest record.
  */
 import { AppError } from "@patina/base";
 
@@ -14,7 +15,7 @@ export interface CsvField {
 export interface CsvDialect {
   /** One ASCII character. */
   readonly delimiter: string;
-  /** Spaces around fields are layout, as in `a, b`. */
+  /** Whether spaces around fields are padding to be trimmed, as in `a, b`. */
   readonly isPadded: boolean;
 }
 
@@ -32,7 +33,9 @@ export interface CsvRecord {
 
 /** The largest record, in bytes. */
 export const RECORD_BYTES_MAX = 1 << 20;
-/** The largest line that is reported as a row of its own. With longer ones, a file is no table. */
+/**
+ * The longest line that is reported as one invalid row. A longer line aborts the import, as the file is not a table.
+ */
 export const LINE_BYTES_MAX = 16 << 20;
 
 const QUOTE = 0x22;
@@ -50,7 +53,7 @@ export async function* csvRecords(
   yield reader.read(new Uint8Array(0), true);
 }
 
-/** What starts at a position: fields up to `end`, a mistake, or a record whose end has not arrived. */
+/** The result of scanning one record: its fields and its end, a syntax error, or a need for more bytes. */
 type Scanned =
   | { readonly fields: readonly CsvField[]; readonly end: number }
   | { readonly problem: string; readonly offset: number }
@@ -82,7 +85,7 @@ export class CsvReader {
     return records;
   }
 
-  /** Undefined until more bytes arrive. */
+  /** Returns the next record, or undefined if more bytes are needed. */
   #next(): CsvRecord | undefined {
     const scanned = this.#scan();
     if (scanned === "incomplete") return undefined;
@@ -120,7 +123,7 @@ export class CsvReader {
     }
   }
 
-  /** Undefined while its end has not arrived; a text says what is wrong. */
+  /** Scans a quoted field. Returns undefined if more bytes are needed, or a string that describes a syntax error. */
   #quoted(start: number): (CsvField & { readonly end: number }) | string | undefined {
     const bytes = this.#bytes;
     let close = bytes.indexOf(QUOTE, start + 1);
@@ -159,13 +162,13 @@ export class CsvReader {
     };
   }
 
-  /** True where the next byte is missing that belongs to a line end, or to a doubled quote. */
+  /** Whether the buffer ends here, so that the next chunk could still complete a CRLF or a doubled quote. */
   #isCutAt(end: number): boolean {
     const isAtEnd = end >= this.#bytes.length - (this.#bytes[end] === CARRIAGE_RETURN ? 1 : 0);
     return isAtEnd && !this.#isLast;
   }
 
-  /** The end of the present line; undefined until it has arrived. */
+  /** Returns the end of the current line, or undefined if more bytes are needed. */
   #lineEnd(): number | undefined {
     const rest = this.#bytes.subarray(this.#at);
     const ends = [rest.indexOf(LINE_FEED), rest.indexOf(CARRIAGE_RETURN)].filter((end) => end !== -1);

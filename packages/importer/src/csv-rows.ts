@@ -1,4 +1,8 @@
-/** Turns the records of a CSV file into rows of a table. */
+/**
+ * Converts the records of an imported CSV file to JSON rows for a table. It matches the header's names with the table's
+ * columns, and converts each field to its column's type. A mistake in the header aborts the import. An invalid record
+ * is passed on with its error and position, so that the caller can stop or skip it.
+ */
 import { AppError, quoted } from "@patina/base";
 import type { TextStream } from "@patina/system";
 import { type ColumnNames, type ImportColumn, namedTwice, plainName } from "./column-names.js";
@@ -14,7 +18,7 @@ interface Layout {
   /** For each field, the columns that it fills. */
   readonly targets: readonly (readonly ImportColumn[])[];
   readonly style: CsvStyle & ReadOptions;
-  /** The key, if it is one column. */
+  /** The name of the primary key's column, or undefined if the key has several columns. */
   readonly key: string | undefined;
   readonly totals: Totals;
 }
@@ -48,7 +52,7 @@ export async function* csvRows(
   }
 }
 
-/** A program that quotes every field writes no value and empty text alike. */
+/** Whether a record has a `""` that may mean NULL. An exporter that quotes every field writes both in the same way. */
 function hidesNull({ fields }: CsvRecord, { targets }: Layout): boolean {
   const takesBoth = ({ kind, isNullable }: ImportColumn): boolean => kind === "text" && isNullable;
   return (

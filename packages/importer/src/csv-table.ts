@@ -1,6 +1,7 @@
 /**
- * Finds the table in a CSV file: its separator, and its header below titles, comments and Excel's `sep=` line. The names that the
- * caller expects show which line and which separator it is.
+ * Detects the separator and the header line of an imported CSV file. The header may come after titles, comments or
+ * Excel's `sep=` line. Each separator is therefore tried on each of the first records, and the combination with the
+ * most expected column names wins.
  */
 import { AppError, placeOf } from "@patina/base";
 import type { TextStream } from "@patina/system";
@@ -18,15 +19,18 @@ export interface CsvTable extends CsvDialect {
   readonly header: CsvRecord;
   /** The lines with text above the header. */
   readonly titleLines: readonly number[];
-  /** Without empty rows, comments and repeated headers. */
+  /** The data records, without empty rows, comments and repeated headers. */
   readonly rows: AsyncIterable<readonly CsvRecord[]>;
 }
 
 const DELIMITERS = [",", ";", "\t", "|"];
-/** The header must be among the first so many records. */
+/** How many records at the start of the file are searched for the header. */
 const HEADER_WITHIN = 50;
 
-/** Throws `bad-request`. Without any expected name, the first line counts as the header, and the caller says what is wrong with it. */
+/**
+ * Finds the table, or throws `bad-request`. If no line has an expected name, the first line is used as the header, so
+ * that the caller can report its unknown names.
+ */
 export function csvTable({ start, chunks }: TextStream, isExpected: (name: string) => boolean): CsvTable {
   const declared = /^"?sep=([\t!#-~])"?[\r\n]/i.exec(start.toString("latin1", 0, 16))?.[1];
   const candidates = (declared === undefined ? DELIMITERS : [declared]).flatMap((delimiter) => {
@@ -60,7 +64,7 @@ export function csvTable({ start, chunks }: TextStream, isExpected: (name: strin
 export function assertReadable(record: CsvRecord, { fields: names }: CsvRecord): void {
   const { line, fields, bytes, problem, offset = 0 } = record;
   if (bytes.length > RECORD_BYTES_MAX) throw atPlace({ line }, tooLarge("bad-request"));
-  // A field too many is refused even if it is empty: an unquoted separator may have shifted the others.
+  // An extra field is rejected even if it is empty, because an unquoted separator may have shifted the other fields.
   const isComplete = fields.length <= names.length && names.slice(fields.length).every(({ text }) => text === "");
   if (problem === undefined && isComplete) return;
   const why = problem ?? `it has ${fields.length} fields, and the header has ${names.length}`;
@@ -70,7 +74,7 @@ export function assertReadable(record: CsvRecord, { fields: names }: CsvRecord):
   throw atOffset(record, problem === undefined ? (fields[names.length]?.offset ?? bytes.length) : offset, error);
 }
 
-/** Adds the line and the column of a byte of the record to an error. */
+/** Adds a position to an error: the file's line and column for the byte at `offset` in the record. */
 export function atOffset({ line: last, bytes }: CsvRecord, offset: number, thrown: unknown): AppError {
   const upTo = (end: number): ReturnType<typeof placeOf> =>
     placeOf(Buffer.from(bytes.subarray(0, end)).toString(), end);
@@ -78,7 +82,10 @@ export function atOffset({ line: last, bytes }: CsvRecord, offset: number, throw
   return atPlace({ line: last - upTo(bytes.length).line + line, column }, thrown);
 }
 
-/** A file that was sorted together with its header has rows above it, which must not be lost as titles. */
+/**
+ * Throws if a line above the header looks like data, as happens when a file was sorted together with its header. Such
+ * rows would otherwise be skipped as titles.
+ */
 function refuseRowsAbove(header: CsvRecord, above: readonly CsvRecord[]): void {
   const filled = ({ fields }: CsvRecord): number => fields.filter((field) => !isBlank(field)).length;
   const row = above.find(
@@ -93,7 +100,7 @@ function refuseRowsAbove(header: CsvRecord, above: readonly CsvRecord[]): void {
   );
 }
 
-/** A space in a value is data, unless the header has one beside every separator. */
+/** Spaces around fields count as padding only if the header has a space beside every separator. */
 function isPadded({ bytes }: CsvRecord, delimiter: string): boolean {
   const names = Buffer.from(bytes).toString().split(delimiter);
   return (
@@ -120,12 +127,12 @@ function isComment({ fields: [first] }: CsvRecord): boolean {
   return first?.text.startsWith("#") === true;
 }
 
-/** Spreadsheets also write rows that were emptied. */
+/** Whether all fields are blank. Spreadsheets export a cleared row as a line of separators. */
 function isEmpty({ fields, problem }: CsvRecord): boolean {
   return problem === undefined && fields.every(isBlank);
 }
 
-/** Old Windows programs end a file with Ctrl-Z. */
+/** Whether a field has only white space, or the Ctrl-Z with which old Windows programs end a file. */
 export function isBlank({ text }: CsvField): boolean {
   return text.trim() === "" || text === "\u001a";
 }

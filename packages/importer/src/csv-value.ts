@@ -1,10 +1,11 @@
 /**
- * Converts a CSV field to a value of its column. The column's rule (`columnValue`) decides, after what only CSV has:
+ * Converts one field of an imported CSV file to a value for its column. CSV has no types and no NULL, so the special
+ * cases below are handled first. All other fields go through `columnValue`, like any value that a user writes.
  *
- *   empty             NULL if the column may be null; else empty text in a text column, and the default in any other
- *   "" (quoted)       empty text in a text column, as empty elsewhere
- *   blob              hexadecimal digits, also after \x or 0x
- *   without a type    a number if it is printed exactly so, else text
+ *   empty field       NULL if the column allows it; else empty text in a text column, and the default in any other
+ *   "" (quoted)       empty text in a text column; elsewhere the same as an empty field
+ *   BLOB column       hexadecimal digits, optionally after \x or 0x
+ *   untyped column    a number if that number prints as exactly the same text, and otherwise text
  */
 import { AppError, plainNumber, quoted, valueToJson } from "@patina/base";
 import { columnValue } from "@patina/database";
@@ -15,14 +16,15 @@ import type { ReadFlags } from "./source.js";
 
 export type CsvStyle = NumberStyle & Pick<ReadFlags, "null">;
 
-/** What programs write for a missing value. */
+/** Common placeholders for a missing value. In a numeric column, they cause an error that suggests `--null`. */
 const MISSING = /^(null|none|nan|#?n\/?a|\\N|-)$/i;
 
 /** Returns a JSON value, or undefined to leave the column out. Throws `bad-request` if the field does not fit the column. */
 export function csvValue(column: ImportColumn, { text, isQuoted }: Omit<CsvField, "offset">, style: CsvStyle): unknown {
   const { kind, isNullable } = column;
   const absent = isNullable ? null : undefined;
-  if ((!isQuoted || text === "" || kind !== "text") && style.null?.includes(text) === true) return absent;
+  const isQuotedText = isQuoted && text !== "" && kind === "text";
+  if (!isQuotedText && style.null?.includes(text) === true) return absent;
   if (kind === "text") return text === "" && !isQuoted && isNullable ? null : text;
   const field = text.trim();
   if (field === "") return absent;

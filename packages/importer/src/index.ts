@@ -1,7 +1,7 @@
 /**
- * Reads rows from CSV, JSON, the output of other tools and Corrosion's databases, and loads them into a table. It owns the
- * detection of formats, and the messages about bad lines. It must not write to a database itself; rows go through an agent's API
- * and its guards.
+ * Imports rows into a table from CSV, JSON, the output of kubectl or Docker, or a Corrosion database. This package
+ * detects the input's format, and produces the messages about invalid lines. It never writes to a database itself: all
+ * rows go through an agent's API, and are checked there like any other write.
  */
 export { namedTwice, plainName } from "./column-names.js";
 export { copyCorrosion } from "./corrosion-database.js";

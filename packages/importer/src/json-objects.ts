@@ -1,7 +1,8 @@
 /**
- * Cuts the objects out of a JSON document of any size, with the memory of one object. It takes a list of objects, objects one after
- * the other, and a list inside an object, such as the `items` of `kubectl get -o json`. Only brackets and quotes are followed here.
- * Each object keeps its own text, for exact numbers and for the file of rejected rows.
+ * Splits a streamed JSON document into its objects for an import, keeping only one object in memory at a time. It
+ * accepts an array of objects, a sequence of objects, or an array inside a wrapper object, such as the `items` of
+ * `kubectl get -o json`. It only tracks brackets and quotes, and leaves the parsing to the caller. Each object keeps
+ * its original text, so that numbers stay exact and rejected rows can be saved as they were.
  */
 import { AppError, type TextPosition } from "@patina/base";
 import { JSON_HINT } from "@patina/system";
@@ -13,10 +14,15 @@ export interface JsonObject {
   readonly place: TextPosition;
 }
 
-/** Whether a list in an outermost object holds the rows. `before` are the object's names up to its own. */
+/**
+ * Decides whether the array under `name` in a top-level object holds the rows. `before` are the object's property names
+ * so far, including `name`.
+ */
 export type IsRowList = (name: string, before: readonly string[]) => boolean;
 
-/** Throws `bad-request` where the structure is broken, after the objects before that place. */
+/**
+ * Yields the objects in batches. If the structure is broken, it yields the earlier objects and throws `bad-request`.
+ */
 export async function* jsonObjects(
   chunks: AsyncIterable<Uint8Array>,
   isRowList: IsRowList,
@@ -35,20 +41,22 @@ export async function* jsonObjects(
 class Cutter {
   readonly objects: JsonObject[] = [];
   readonly #isRowList: IsRowList;
-  /** The text from the open object on, one character a byte. */
+  /** The input from the start of the current object. It is decoded as Latin-1, so that each character is one byte. */
   #text = "";
   #line = 1;
   #column = 0;
-  /** The open object: its start, and its open brackets. */
+  /** The offset in `#text` at which the current object starts. */
   #start = 0;
   #place: TextPosition = { line: 1, column: 1 };
+  /** The number of open brackets in the current object, or 0 between objects. */
   #depth = 0;
   #state: "outside" | "string" | "escape" = "outside";
   /** Where the latest string began, counted from the object's start. */
   #stringAt = 0;
+  /** The property names seen so far in the current top-level object. */
   #names: string[] = [];
   #isInList = false;
-  /** The outermost object only wraps the rows. */
+  /** Set if the top-level object is not a row, but a wrapper around the array of rows. */
   #isWrapped = false;
 
   constructor(isRowList: IsRowList) {
@@ -63,7 +71,7 @@ class Cutter {
     this.#start = 0;
     for (let at = kept.length; at < this.#text.length; at++) {
       const character = this.#text.charAt(at);
-      if (character < "\x80" || character >= "\xc0") this.#column++; // Other bytes continue a character.
+      if (character < "\x80" || character >= "\xc0") this.#column++; // UTF-8 continuation bytes do not count.
       if (this.#state !== "outside") this.#inString(character);
       else if (character === "\n") [this.#line, this.#column] = [this.#line + 1, 0];
       else if (this.#depth > 0) this.#inObject(character, at);
@@ -101,7 +109,9 @@ class Cutter {
           .slice(1, -1),
       );
     } else if (character === "[" && isOutermost && this.#isRowList(this.#names.at(-1) ?? "", this.#names)) {
-      [this.#isInList, this.#isWrapped, this.#depth] = [true, true, 0];
+      this.#isInList = true;
+      this.#isWrapped = true;
+      this.#depth = 0;
     } else if (character === "{" || character === "[") {
       this.#depth++;
     } else if ((character === "}" || character === "]") && --this.#depth === 0) {
@@ -122,7 +132,10 @@ class Cutter {
         `Each row is an object, and JSON has no comments. ${PICK_HINT}`,
       );
     }
-    [this.#start, this.#place, this.#depth, this.#names] = [at, this.#here, 1, []];
+    this.#start = at;
+    this.#place = this.#here;
+    this.#depth = 1;
+    this.#names = [];
   }
 
   #bytes(start: number, end: number): Buffer {

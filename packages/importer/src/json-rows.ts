@@ -1,4 +1,8 @@
-/** Turns NDJSON lines and the objects of a JSON document into rows of a table. The agent applies the columns' rules to their values. */
+/**
+ * Converts imported JSON to rows for a table. The input is either NDJSON, with one object per line, or a JSON document
+ * that contains a list of objects. This file matches each object's fields with the table's columns. The values are left
+ * unchanged, because the agent checks them against the columns' types.
+ */
 import { isUtf8 } from "node:buffer";
 import { linesOf, parseExactly, stringifyExactly } from "@patina/api";
 import { AppError, type TextPosition, placeOf } from "@patina/base";
@@ -9,7 +13,7 @@ import { jsonObjects } from "./json-objects.js";
 import { type Fields, toolObject, valueAt } from "./known-tools.js";
 import { atPlace, converted, ENCODING_HINT, type ReadOptions, type SourceLine, tooLarge } from "./source.js";
 
-/** Names under which programs list their rows, beside the table's own name. */
+/** Property names under which a wrapper object commonly lists its rows. The table's own name is accepted too. */
 const ROW_LISTS = ["items", "rows", "data", "records", "results"];
 const [LINE_FEED, CARRIAGE_RETURN, SPACE] = [0x0a, 0x0d, 0x20];
 
@@ -24,8 +28,9 @@ export async function* jsonRows(
     [...ROW_LISTS, names.table.name].includes(name) &&
     names.find(name) === undefined &&
     !before.some((it) => names.find(it)?.isKey === true);
-  // Lines are read one by one where possible, so that a broken one takes no other with it.
+  // The input is read line by line where possible, so that one malformed line does not affect the others.
   const first = /\S.*/.exec(text.start.toString())?.[0] ?? "";
+  // Find the name of the first array on the first line, as in `{"kind": "List", "items": [`.
   const wrapper = /^\{[^[{]*?(?:\{[^[{]*?)?"(\w+)"\s*:\s*\[/.exec(first.slice(0, 1000))?.[1] ?? "";
   if (options.format === "json" || /^(\[|\{\s*$)/.test(first) || isRowList(wrapper, [])) {
     let number = 0;
@@ -49,7 +54,7 @@ function refuseLine(error: AppError): never {
   throw atPlace({ line: Number(error.details["line"]) }, error);
 }
 
-/** A carriage return cannot stand inside a JSON string, so each one is a line end. */
+/** Converts CR line endings to LF. This is safe because a JSON string cannot contain a raw carriage return. */
 async function* withLineFeeds({ start, chunks }: TextStream): AsyncIterable<Uint8Array> {
   if (!start.includes(CARRIAGE_RETURN)) return yield* chunks;
   for await (const chunk of chunks) yield chunk.map((byte) => (byte === CARRIAGE_RETURN ? LINE_FEED : byte));
@@ -68,7 +73,7 @@ class ObjectRows {
     this.#unseen = new Set(names.mapped.values());
   }
 
-  /** Empty for a blank line. */
+  /** Converts one object to a JSON row with the table's column names. Returns no bytes for a blank line. */
   rowOf(bytes: Uint8Array, place: TextPosition): Uint8Array {
     const object = parseObject(bytes, place);
     if (object === undefined) return new Uint8Array(0);
@@ -104,9 +109,10 @@ class ObjectRows {
     return [...this.#names.mapped.values()].some((path) => `${path}.`.startsWith(`${name}.`));
   }
 
+  /** Extracts the column values from an object that kubectl, Docker or Podman printed. Undefined for other objects. */
   #ofTool(object: Fields): Map<ImportColumn, unknown> | undefined {
     const known = toolObject(object, this.#names.table.name);
-    // A table that was made for these objects takes them as they are.
+    // If the table has a column for each of the object's fields, the object is imported without flattening.
     const isWhole = (): boolean =>
       Object.keys(object).every((name) => this.#names.find(name) !== undefined) &&
       this.#names.table.key.every((name) => name in object);
@@ -127,7 +133,7 @@ class ObjectRows {
   }
 }
 
-/** Removes the mark that files have at the start of a line after they were joined. */
+/** This decoder strips a byte order mark, which can appear at the start of any line in concatenated files. */
 const utf8 = new TextDecoder();
 
 function parseObject(bytes: Uint8Array, start: TextPosition): Fields | undefined {
@@ -145,7 +151,7 @@ function parseObject(bytes: Uint8Array, start: TextPosition): Fields | undefined
       "Write one object a line, or name another --format.",
     );
   }
-  // JSON.parse names no place, and keeps only the last value of a name that occurs twice.
+  // JSON.parse reports no line or column, and silently keeps only the last value of a duplicate name.
   const mistake = jsonMistake(text.trimEnd());
   if (mistake !== undefined) throw refuse(mistake, `it is not JSON: ${mistake.reason}`, JSON_HINT);
   return parseExactly(text.trimEnd()) as Fields;

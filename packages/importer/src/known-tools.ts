@@ -1,14 +1,18 @@
-/** Flattens the objects of `kubectl get -o json` and `docker ps --format json`, so that a table takes the fields that it has columns for. */
+/**
+ * Recognises the objects that `kubectl get -o json` and `docker ps --format json` print, so that they can be imported
+ * directly. It flattens each object, and derives fields such as `app`, `state` and `address`. The import then uses the
+ * fields for which the table has columns, and ignores the rest.
+ */
 
 export type Fields = Readonly<Record<string, unknown>>;
 
 export interface ToolObject {
   readonly tool: string;
-  /** Of two fields for one column, the later counts. */
+  /** The flattened fields. If two of them match the same column, the later one wins. */
   readonly fields: readonly (readonly [name: string, value: unknown])[];
 }
 
-/** The states of `machines`, by a pod's phase and a container's state. */
+/** Maps a pod's phase or a container's state to a state of the `machines` table. */
 const STATES = new Map([
   ...["pending", "created", "configured", "initialized", "restarting"].map((it) => [it, "created"] as const),
   ...["succeeded", "failed", "unknown", "exited", "paused", "stopping"].map((it) => [it, "stopped"] as const),
@@ -16,7 +20,7 @@ const STATES = new Map([
   ["running", "started"] as const,
 ]);
 
-/** Undefined for an object of any other origin. Only `machines` gets Patina's words for states. */
+/** Flattens an object, or returns undefined if no known tool printed it. States are translated only for `machines`. */
 export function toolObject(object: Fields, table: string): ToolObject | undefined {
   const isMachine = table === "machines";
   if ("apiVersion" in object && "kind" in object && isFields(object["metadata"])) {
@@ -30,7 +34,7 @@ export function toolObject(object: Fields, table: string): ToolObject | undefine
   };
 }
 
-/** The value at a path such as `spec.containers.0.image`. Names may contain points, as those of labels do. */
+/** Returns the value at a path such as `spec.containers.0.image`. A name may itself contain dots, as labels do. */
 export function valueAt(value: unknown, path: string): unknown {
   if (!isFields(value)) return undefined;
   if (Object.hasOwn(value, path)) return value[path];
@@ -45,8 +49,10 @@ function ofKubernetes(object: Fields, isMachine: boolean): Fields {
   const isUnready =
     Array.isArray(conditions) &&
     conditions.some((it) => valueAt(it, "type") === "Ready" && valueAt(it, "status") !== "True");
-  // A started machine gets traffic, which a pod must not while it is unready or ending.
-  const serving = at("metadata.deletionTimestamp") ? "stopping" : phase === "Running" && isUnready ? "pending" : phase;
+  // A started machine receives traffic, so a pod that is unready or terminating must not count as running.
+  let serving = phase;
+  if (at("metadata.deletionTimestamp")) serving = "stopping";
+  else if (phase === "Running" && isUnready) serving = "pending";
   return {
     id:
       at("metadata.uid") ??

@@ -1,13 +1,15 @@
 /**
- * Loads lines into a table, one batch per request and one request at a time, so that a file of any size needs the memory of one
- * batch. Writing a row twice changes nothing, so if an agent fails during a batch, the batch is sent again to another agent.
+ * Sends the rows of an import to an agent, and reports progress and rejected rows. It sends one batch per request and
+ * one request at a time, so a file of any size needs only the memory of one batch. If the agent fails during a batch,
+ * the batch is sent again, possibly to another agent. This is safe because writing the same row twice changes nothing.
  */
 import { defaultApiLimits, type LoadResult, type PatinaClient, type RejectedLine } from "@patina/api";
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
 import { atPlace, type SourceLine, type SourcePlace } from "./source.js";
 
 /**
- * The size of one request. It takes well under a second, which is also how long a stop may take. An answer lists as many invalid rows.
+ * The size of one request. A batch takes well under a second, which bounds the wait when the user stops the import. It
+ * has no more rows than a response can list as rejected.
  */
 const BATCH_ROWS = defaultApiLimits.bulk.rejectedMax;
 const BATCH_BYTES = 1 << 20;
@@ -26,14 +28,14 @@ const TEMPORARY_ERRORS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 export interface LoadState {
   /** All rows up to this line of the source are imported or rejected. */
   readonly line: number;
-  /** `line` counts the objects of a JSON document. */
+  /** Set if `line` counts the objects of a JSON document instead of lines. */
   readonly countsObjects?: boolean;
   readonly read: number;
   readonly changed: number;
   readonly rejected: number;
 }
 
-/** `source` is the row as in the file, and the error's line that of the file. */
+/** Receives a rejected row. `source` is the row's original text, and the error's line number refers to the file. */
 export type OnRejected = (error: RejectedLine, source: Uint8Array) => void;
 
 export interface LoadOptions {
@@ -41,17 +43,20 @@ export interface LoadOptions {
   readonly lines: AsyncIterable<readonly SourceLine[]>;
   /** Lines up to this number were imported before, and are skipped. */
   readonly skip: number;
-  /** For rows of another SQLite database, which have to arrive as they are stored there. */
+  /** Set for rows from another SQLite database, whose values must be stored without conversion. */
   readonly types?: "sqlite";
   /** Finds an agent that answers. */
   readonly connect: () => Promise<PatinaClient>;
   readonly isStopped: () => boolean;
   readonly onProgress: (state: LoadState) => void;
-  /** Leaves out invalid rows. Without it, the first one ends the import. */
+  /** If given, invalid rows are reported here and skipped. Otherwise the first invalid row aborts the import. */
   readonly onRejected?: OnRejected;
 }
 
-/** Ends with the source, or when stopped. Throws the first error, after `onProgress` has reported what was imported. */
+/**
+ * Imports rows until the input ends or `isStopped` returns true. Throws the first error, after `onProgress` has
+ * reported the rows that were imported before it.
+ */
 export async function loadTable(options: LoadOptions): Promise<LoadState> {
   const loading = new TableLoad(options, await options.connect());
   try {
@@ -60,7 +65,7 @@ export async function loadTable(options: LoadOptions): Promise<LoadState> {
       if (options.isStopped()) return loading.state;
     }
   } catch (thrown) {
-    if (options.isStopped()) return loading.state; // The stop closed the source.
+    if (options.isStopped()) return loading.state; // Stopping closes the input, which can cause this error.
     await loading.send(); // Rows before the error are valid.
     throw thrown;
   }
@@ -105,7 +110,8 @@ class TableLoad {
       result = await this.#load(text);
     } catch (thrown) {
       const error = asAppError(thrown);
-      // The error does not tell which rows were left out, so the whole batch has to be sent again.
+      // When invalid rows are being skipped, the error does not say which rows those were. No progress is recorded
+      // then, so that a resumed import repeats the whole batch.
       if (this.#options.onRejected === undefined) this.#advance(batch, doneBefore(error));
       const { line } = error.details;
       const row = batch[Number(line) - 1];
@@ -155,6 +161,7 @@ class TableLoad {
   }
 }
 
+/** Reads from an agent's error how much of the batch was committed before the failure. */
 function doneBefore({ details }: AppError): Omit<LoadResult, "versions"> {
   const { committed_lines: lines = 0, rows_read: read = 0, rows_changed: changed = 0 } = details;
   return { committed_lines: Number(lines), rows_read: Number(read), rows_changed: Number(changed) };
@@ -173,7 +180,7 @@ function rejectedLine({ code, message, hint = "", details }: AppError): Rejected
   };
 }
 
-/** The agent names the field that it refused. In a line of NDJSON, that shows the column. */
+/** Returns a rejected row's position in the file. In NDJSON, it points to the field that the agent rejected. */
 function placeIn({ number: line, place, source }: SourceLine, field: unknown): SourcePlace {
   const at =
     typeof field === "string"

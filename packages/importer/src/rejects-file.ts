@@ -1,4 +1,7 @@
-/** The rows that an import leaves out, as they were in its input, so that they can be corrected and imported again. */
+/**
+ * Writes the rows that an import has rejected to a separate file. The rows keep their original form, and a CSV file's
+ * header is repeated, so that the user can correct the file and import it again.
+ */
 import { closeSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
 
@@ -16,7 +19,7 @@ export class RejectsFile {
     this.#file = this.#attempt(() => openSync(path, "wx"));
   }
 
-  /** The line of a CSV file that names the columns. */
+  /** Sets the CSV header line, which is written before the first rejected row. */
   setHeader(bytes: Uint8Array): void {
     this.#header = bytes;
   }
@@ -27,7 +30,7 @@ export class RejectsFile {
     this.#isEmpty = false;
   }
 
-  /** Removes a file without rows. */
+  /** Closes the file, and deletes it if no row was rejected. */
   close(): void {
     closeSync(this.#file);
     if (this.#isEmpty) rmSync(this.#path);

@@ -1,4 +1,8 @@
-/** Reads the rows of a file in any format as JSON lines, no faster than they are consumed. */
+/**
+ * The entry point for reading an import file. It detects whether the input is CSV or JSON, and converts each row to one
+ * line of JSON, which `loadTable` sends to an agent. The input is streamed, and is read only as fast as the rows are
+ * consumed.
+ */
 import { AppError } from "@patina/base";
 import type { TableSchema } from "@patina/database";
 import { openText } from "@patina/system";
@@ -7,7 +11,10 @@ import { csvRows } from "./csv-rows.js";
 import { jsonRows } from "./json-rows.js";
 import type { ReadOptions, SourceLine } from "./source.js";
 
-/** Throws `bad-request` if the file has no rows of this table. A problem of a single row comes with that row. */
+/**
+ * Yields the rows in batches. Throws `bad-request` if the file as a whole is empty or does not fit the table. A single
+ * invalid row is yielded with its `problem` instead.
+ */
 export async function* sourceLines(
   input: AsyncIterable<Uint8Array>,
   table: TableSchema,

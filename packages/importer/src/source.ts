@@ -1,4 +1,7 @@
-/** What the readers of all formats take and give. */
+/**
+ * The types that the CSV and JSON readers of an import share: their options, and the rows that they produce. This file
+ * also has the functions that add a file name, a line and a column to an error.
+ */
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
 import { RECORD_BYTES_MAX } from "./csv-records.js";
 
@@ -7,22 +10,22 @@ export type ImportFormat = (typeof IMPORT_FORMATS)[number];
 
 /** The flags that say how a file is read. */
 export interface ReadFlags {
-  /** Undefined to tell it from the text. */
+  /** If undefined, the format is detected from the content. */
   readonly format?: ImportFormat | undefined;
   readonly encoding?: string;
   readonly decimal?: "point" | "comma";
-  /** CSV fields that stand for NULL. Quotes keep such a word as text in a text column. */
+  /** CSV values that stand for NULL. In a text column, a quoted occurrence is still imported as text. */
   readonly null?: readonly string[];
-  /** Each is `COLUMN=FIELD`. */
+  /** The `--map` arguments, each of the form `COLUMN=FIELD`. */
   readonly map?: readonly string[];
   readonly ignoreUnknown?: boolean;
   readonly allowEmpty?: boolean;
 }
 
 export interface ReadOptions extends ReadFlags {
-  /** Is told the line of a CSV file that names the columns. */
+  /** Called with the header line of a CSV file. */
   readonly onHeader: (bytes: Uint8Array) => void;
-  /** Is told what the reader left out or assumed. */
+  /** Called with a note for the user whenever the reader skips or assumes something. */
   readonly onNote: (text: string) => void;
 }
 
@@ -30,8 +33,8 @@ export type SourcePlace = Readonly<{ line: number; column?: number }>;
 
 export interface SourceLine {
   /**
-   * What `--skip` counts, from 1: the line in the file, and the last one for a CSV record of several. In a JSON document, which may be
-   * one line, it is the number of the object.
+   * The row's position as `--skip` counts it, starting at 1. Normally this is its line number, or the last line of a
+   * multi-line CSV record. In a JSON document, which may be a single line, it is the number of the object.
    */
   readonly number: number;
   /** Where an object of a JSON document begins. */
@@ -44,7 +47,7 @@ export interface SourceLine {
   readonly problem?: AppError;
 }
 
-/** The row that `convert` returns, or its problem. */
+/** Builds a `SourceLine` from the result of `convert`. If that throws, the error becomes the row's `problem`. */
 export function converted(row: Omit<SourceLine, "bytes">, convert: () => Uint8Array): SourceLine {
   try {
     return { ...row, bytes: convert() };
@@ -55,7 +58,7 @@ export function converted(row: Omit<SourceLine, "bytes">, convert: () => Uint8Ar
   }
 }
 
-/** Replaces the place of an error. */
+/** Returns a copy of the error with this position in its message and details, replacing any earlier line number. */
 export function atPlace(place: SourcePlace, thrown: unknown): AppError {
   const { code, message, hint, details } = asAppError(thrown);
   return new AppError(code, `line ${place.line}: ${message.replace(/^line \d+: /, "")}`, {
@@ -65,7 +68,7 @@ export function atPlace(place: SourcePlace, thrown: unknown): AppError {
   });
 }
 
-/** Completes the message of an error in a file's content with the file and the column. */
+/** Adds the file's name and the column number to the message of an error in the file's content. */
 export function withFile(file: string, { code, message, hint, details }: AppError): AppError {
   const column = details["column"] === undefined ? "" : ` (column ${String(details["column"])})`;
   return new AppError(code, `${file === "-" ? "standard input" : file}: ${message}${column}`, {

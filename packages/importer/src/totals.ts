@@ -1,4 +1,7 @@
-/** Recognizes the row of totals below a spreadsheet's table, which would count every value twice. */
+/**
+ * Detects the row of totals that spreadsheets often have below a table. Importing that row as data would count every
+ * value twice. The detector keeps a running sum of each column while a CSV file is read.
+ */
 import { AppError } from "@patina/base";
 import type { CsvRecord } from "./csv-records.js";
 import { atOffset } from "./csv-table.js";
@@ -10,8 +13,8 @@ export class Totals {
   #rows = 0;
 
   /**
-   * Adds a row's values, each column at its own index. Throws `bad-request` for a row that is named like totals and has the sum of a
-   * column. The name alone may be a key like any other.
+   * Adds a row's values to the running sums. Throws `bad-request` if the row has a label such as "Total", and also
+   * contains the sum of some column. The label alone is not enough, because it could be an ordinary key.
    */
   add(record: CsvRecord, values: readonly unknown[]): void {
     const isSum = (sum: number, i: number): boolean => Math.abs(Number(values[i]) - sum) < Math.abs(sum) * 1e-6;

@@ -1,7 +1,9 @@
 /**
- * Loads better-sqlite3 in a version that runs here. Version 13 brings prebuilt modules, but crashes on Node before 22.14. Version
- * 12 serves wherever the build has compiled it into `native/`. No other file may import either of them. This package must not open
- * a database or choose its settings.
+ * Loads a version of better-sqlite3 that works on the running Node.js. Version 13 ships prebuilt native modules, but
+ * crashes on Node.js before 22.14. Version 12 is used instead wherever the build has compiled it into `native/`.
+ *
+ * All other code must import SQLite from this package. The package itself neither opens a database nor chooses its
+ * settings.
  */
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -41,12 +43,13 @@ function load(): typeof Sqlite {
   );
 }
 
-/** Searches upwards, because this code runs from its package and from bundles at several depths. */
+/** Searches the parent directories for a compiled module, because this code also runs from bundles at other depths. */
 function findCompiled(): string | undefined {
   for (let dir = dirname(fileURLToPath(import.meta.url)); dir !== dirname(dir); dir = dirname(dir)) {
     const found = COMPILED.find((path) => existsSync(join(dir, path)));
     if (found !== undefined) return join(dir, found);
-    if (existsSync(join(dir, "ops/cli/bin/patina.js"))) break; // Directories above Patina's own may belong to anybody.
+    // Stop at Patina's root. Another user could place a malicious module in a directory above it.
+    if (existsSync(join(dir, "ops/cli/bin/patina.js"))) break;
   }
   return undefined;
 }

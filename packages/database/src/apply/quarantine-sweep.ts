@@ -1,7 +1,9 @@
 /**
- * Drops quarantined changes that have no effect any more, because later versions overwrote all their rows or their
- * table was dropped. Applying such a change would leave this copy as it is. They must not stay long: while any change
- * is in quarantine, no peer compares digests with this member.
+ * Cleans up the quarantine, which keeps replicated changes that could not be applied. A change is removed once applying
+ * it would have no effect, because later writes have overwritten all its rows or its table was dropped.
+ *
+ * The sweep runs in small batches during the database's regular maintenance. It matters because peers do not compare
+ * digests with a member that has anything in quarantine, so they would not notice if its rows diverged.
  */
 import type { Database } from "@patina/sqlite";
 import type { Origins } from "../log/origins.js";
@@ -15,14 +17,17 @@ export interface QuarantineSweepParts {
   readonly quarantine: Quarantine;
 }
 
-/** Changes per slice, each as large as a transaction may be. For most, the first row decides. */
+/** How many changes one batch checks. A change can be as large as a whole transaction. */
 const SLICE_CHANGES = 4;
 
 export class QuarantineSweep {
   readonly #parts: QuarantineSweepParts;
   /** Where the current pass continues; undefined between passes. */
   #after: QuarantineCursor | undefined;
-  /** The mark of the holdings when the last pass began. Until they change, nothing can have been overwritten. */
+  /**
+   * The change counter of the version vector when the last pass began. Until the database holds new versions, no row
+   * can have been overwritten, so no new pass is needed.
+   */
   #seen: number | undefined;
 
   constructor(parts: QuarantineSweepParts) {

@@ -1,9 +1,11 @@
 /**
- * Applies changes of other members: a batch in one transaction, each change in a savepoint of its own.
+ * Applies the changes that other members have replicated to this database. A change holds the rows of one transaction,
+ * and is identified by its origin (the writer) and its version (a sequence number). A batch is applied in one
+ * transaction, with a savepoint for each change.
  *
- * A change that cannot be applied goes into quarantine with its reason and delays no other. Its version counts as held, since
- * asking for it again would bring the same bytes. Only if the quarantine is full is it left for later, with all later versions
- * of its origin.
+ * A change that cannot be applied, for example because it violates a CHECK, goes into quarantine and does not delay the
+ * others. Its version still counts as held (received), because requesting it again would return the same bytes. If the
+ * quarantine is full, the change and all later versions of its origin are skipped, and fetched again later.
  */
 import {
   type ApplyOutcome,
@@ -46,7 +48,10 @@ interface Effects {
   readonly conflicts: OwnershipConflict[];
 }
 
-/** What is applied of a version: all of it, some of its rows (from a snapshot), or all of it again, out of quarantine. */
+/**
+ * How a change is being applied: `whole` for a complete version, `part` for those of its rows that a snapshot brought,
+ * and `again` for a retry from the quarantine.
+ */
 type Extent = "whole" | "part" | "again";
 
 interface Refusal {
@@ -65,10 +70,14 @@ export class RemoteApplier {
   }
 
   /**
-   * Applies changes in the given order and marks their versions as held, in one transaction. Versions that are held already are
-   * skipped. `empties` are versions with no effect left, since later versions overwrote all their rows. `dependencies` are given
-   * if a peer read the changes back from its rows: by origin, the version that those rows rely on. Throws `store-failed` if the
-   * transaction could not be committed: then nothing was applied and nothing is held.
+   * Applies changes in the given order and records their versions as held, in one transaction. Versions that are
+   * already held are skipped.
+   *
+   * `empties` are versions whose rows have all been overwritten. `dependencies` are given if the peer rebuilt the
+   * changes from its current rows. They name, for each origin, the latest version that may have overwritten omitted
+   * rows.
+   *
+   * Throws `store-failed` if the transaction could not be committed, in which case nothing has changed.
    */
   apply(changes: readonly Change[], empties: readonly EmptyVersions[], dependencies: Heads): ApplyOutcome {
     const { origins, db, clock, transactions } = this.#parts;
@@ -102,8 +111,9 @@ export class RemoteApplier {
   }
 
   /**
-   * Merges rows of a snapshot and marks nothing as held: a version's other rows may be in another piece. Rows that cannot be
-   * merged are reported and not kept. Throws like `apply`.
+   * Merges one piece of a peer's snapshot. No version is recorded as held, because a version's other rows may be in
+   * another piece. Rows that cannot be merged are reported, but not put in quarantine. Throws the same errors as
+   * `apply`.
    */
   join(changes: readonly Change[], dependencies: Heads): ApplyOutcome {
     const { origins, db, clock, transactions } = this.#parts;
@@ -141,21 +151,25 @@ export class RemoteApplier {
     });
   }
 
-  /** Whether the change continues the hash chain of its origin; true if that is unknown. */
+  /**
+   * Advances the origin's hash chain. Returns false only if the change provably does not follow from the previous
+   * version, which means that two databases have written under one origin.
+   */
   #continuesChain(change: Change): boolean {
     const { origins } = this.#parts;
     const before = origins.link(change.origin);
     const isNext = before !== undefined && before.version === change.version - 1;
     const { chain } = change;
-    if (before !== undefined && before.version >= change.version) return true; // It fills a gap.
+    if (before !== undefined && before.version >= change.version) return true; // An older version is filling a gap.
     origins.setLink(change.origin, chain === undefined ? undefined : { version: change.version, chain });
     return !isNext || chain === undefined || nextLink(before, change).chain === chain;
   }
 
-  /** Undefined if the change was applied; otherwise it is in quarantine, if that has room. */
+  /** Applies one change atomically. Returns undefined on success, or the reason why the change was rejected. */
   #inSavepoint(change: Change, out: Effects, extent: Extent = "whole"): Refusal | undefined {
     const { db, digest, origins, clock, transactions, fence, log } = this.#parts;
-    const origin = origins.indexOf(change.origin, db); // Before the savepoint: a rollback must not take the number back.
+    // The origin's index is assigned outside the savepoint, so that rolling the change back does not undo it.
+    const origin = origins.indexOf(change.origin, db);
     const refusal = fence.refusal(change);
     if (refusal !== undefined) return this.#refuse(change, origin, refusal, extent);
     try {
@@ -179,7 +193,7 @@ export class RemoteApplier {
     const { quarantine, limits } = this.#parts;
     if (extent === "part") return { reason, isLeft: false };
     const most = limits.quarantineBytesMax;
-    // A retried change had its room before.
+    // The size limit does not apply to a retried change, which was already in the quarantine.
     if (extent === "whole" && quarantine.bytes + change.body.length > most) {
       return { reason: `${reason}; it was dropped, because the quarantine is full (${most} bytes)`, isLeft: true };
     }

@@ -1,6 +1,9 @@
 /**
- * Merges one row of a remote change in three steps: read the local state, let `resolve` decide which state wins, and write
- * the winner. Memory follows later, once all rows of the change are written: until then a savepoint can undo them.
+ * Merges one row of a replicated change into the local database, on behalf of `RemoteApplier`. It reads the row's local
+ * state, lets `resolve` decide which of the two states wins, and writes the incoming state if that wins.
+ *
+ * The in-memory digest and clock are not updated here. The caller updates them from the returned `MergedRow` once all
+ * rows of the change are written, because the change can still be rolled back until then.
  */
 import {
   type Change,
@@ -44,9 +47,12 @@ export interface RowMergerParts {
 export interface MergedRow {
   readonly table: string;
   readonly key: Uint8Array;
-  /** The row's stamp, which may be ahead of its change's: the clock must pass it, so that a later local write wins. */
+  /**
+   * The row's timestamp, which may be later than its change's. The local clock must advance past it, so that a later
+   * local write wins.
+   */
   readonly observed: Hlc;
-  /** What the digest gains: the new hash less the old one. */
+  /** The amount to add to the digest: the row's new hash minus its old hash. */
   readonly difference: bigint;
   /** 1 for a new row, -1 for a deleted one, and otherwise 0. */
   readonly growth: number;
@@ -63,7 +69,7 @@ export interface MergeOutcome {
 interface IncomingRow {
   readonly row: RowChange;
   readonly stamp: Stamp;
-  /** The dense number of the stamp's origin. */
+  /** The local index of the origin that wrote the row. */
   readonly originIndex: number;
   readonly key: readonly SqlValue[];
   /** Undefined if this schema has no such table, or has it with another key. */
@@ -73,7 +79,10 @@ interface IncomingRow {
   readonly state: Uint8Array | undefined;
 }
 
-/** The row as this store has it: in its table, kept for an unknown table, or deleted. All undefined: it was never here. */
+/**
+ * The local state of a row, which is stored in its table, kept as a row of an unknown table, or deleted. All three
+ * fields are undefined if the database has no record of the row.
+ */
 interface LocalRow {
   readonly stored: StoredRow | undefined;
   readonly unknown: UnknownRow | undefined;
@@ -87,7 +96,7 @@ export class RowMerger {
     this.#parts = parts;
   }
 
-  /** Throws for a row that cannot be decoded, and what SQLite throws if the table refuses it. */
+  /** Throws if the row cannot be decoded, or if SQLite rejects it. */
   merge(change: Change, originIndex: number, row: RowChange): MergeOutcome {
     const incoming = this.#decode(change, originIndex, row);
     if (incoming === undefined) return { merged: undefined, conflicts: [] };
@@ -106,7 +115,8 @@ export class RowMerger {
     const named = this.#parts.rows.get(row.table);
     const rows = named?.table.key.length === key.length ? named : undefined;
     assertKeyForm(rows, key, row.key);
-    // Decoded before any comparison: whether a change can be applied must not depend on the local state.
+    // The state is decoded even if it will lose, so that every replica rejects a malformed change, whatever rows it
+    // has.
     const shape = rows?.table ?? NO_TABLE;
     const sent = row.state && decodeState(shape, row.state, limits.rowBytesMax);
     if (dropped.hasRow(row.table, row.hlc)) return undefined;
@@ -123,8 +133,8 @@ export class RowMerger {
   }
 
   /**
-   * The local row as `resolve` compares it. Its owner is read like the incoming row's: a row has none while its table is unknown, or has
-   * another key here.
+   * Converts the local row to the form that `resolve` compares. As for the incoming row, there is no owner while the
+   * local schema lacks the table, or defines it with a different key.
    */
   #stateOf(local: LocalRow, { row: { table, key }, rows }: IncomingRow): RowState | undefined {
     const { stored, unknown } = local;
@@ -166,6 +176,7 @@ export class RowMerger {
     const noteAppLeft = (app: string | undefined): void => {
       rows.noteAppLeft(appBefore ?? tombstone?.app, app, clock.hlc);
     };
+    // If another node deletes or overwrites one of this worker's rows, save the row so that it can be rewritten.
     if (decoded === undefined || this.#isRival(rows, stored?.clock, clock))
       keepIfOwn(this.#parts.db, this.#parts.owners.self.worker, { rows, key, keyBytes: row.key, stored });
     if (decoded === undefined) {
@@ -182,7 +193,7 @@ export class RowMerger {
     return { table, key, kind: "upsert", appBefore, app };
   }
 
-  /** Whether another node overwrites an owned row of this one, without a claim or a hand-over. */
+  /** Whether another node is overwriting an owned row that this node wrote, without a claim or a hand-over. */
   #isRival({ table }: TableRows, before: Clock | undefined, after: Clock): boolean {
     if (table.ownerIndex === -1 || before?.epoch !== after.epoch || before.origin === after.origin) return false;
     const { origins, owners } = this.#parts;
@@ -190,7 +201,9 @@ export class RowMerger {
     return isOwn(before) && !isOwn(after);
   }
 
-  /** Keeps the row until a schema brings a table that can take it. `state` lacks dropped columns, like the state that was hashed. */
+  /**
+   * Keeps the row until a later schema adds its table. `state` has no dropped columns, so it matches the row's hash.
+   */
   #writeUnknown(
     { table, key, app }: RowChange,
     state: Uint8Array | undefined,
@@ -208,7 +221,10 @@ export class RowMerger {
   }
 }
 
-/** The clock of the local state. A row that was written around the engine has none, and may stand beside its tombstone. */
+/**
+ * Returns the timestamp of the local state. A row that was inserted directly into the SQLite file has no timestamp, and
+ * can exist alongside a tombstone for the same key.
+ */
 function clockOf({ stored, unknown, tombstone }: LocalRow): Clock | undefined {
   return stored?.clock ?? unknown?.clock ?? tombstone;
 }

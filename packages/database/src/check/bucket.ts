@@ -1,4 +1,8 @@
-/** Reads one bucket of a table row by row, for comparison and repair after its digest turned out to be wrong. */
+/**
+ * Reads the rows of one digest bucket, so that they can be compared with a peer's rows and repaired. Each table's rows
+ * are divided by key into 256 buckets, and the digest stores the sum of the row hashes in each. The maintenance thread
+ * calls this after a check has found a bucket whose sum is wrong.
+ */
 import type { OriginId, Stamp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { addHash, bucketOf, BUCKETS, Digest, sumText } from "../log/digest.js";
@@ -11,7 +15,7 @@ import { parseSchema } from "../tables/schema.js";
 
 export interface BucketRow {
   readonly key: Uint8Array;
-  /** Undefined for a row that was never written through the engine. */
+  /** Undefined for a row that was inserted directly into the SQLite file, bypassing Patina. */
   readonly stamp: Stamp | undefined;
   readonly state: Uint8Array;
   /** Whether the row still matches its hash. */
@@ -25,7 +29,7 @@ export interface Bucket {
   readonly found: string;
 }
 
-/** Reads the whole table, so call it in another thread than the one that gossips. A missing table has no rows. */
+/** Scans the whole table, so it must not run on the main thread. A missing table counts as empty. */
 export function readBucket(db: Database, table: string, bucket: number): Bucket {
   return db.transaction(() => {
     const found = tablesOf(db, parseSchema(readMeta(db, "schema") ?? "")).find(({ name }) => name === table);
@@ -50,5 +54,5 @@ function stampOf({ epoch, hlc, version }: HashedClock, origin: OriginId): Stamp 
   return { epoch, hlc, origin, version };
 }
 
-/** As in a scrub: its hash was never counted. */
+/** Used to hash a row without a timestamp. The digest never included such a row, so the bucket's sums will differ. */
 const UNSTAMPED: Stamp = { epoch: 0, hlc: 0n, origin: "", version: 0 };

@@ -1,6 +1,7 @@
 /**
- * Compares sample rows of a restored copy with a live one. The copies differ wherever something was written since, but
- * a row with the same version must be the same in both, unless data of its table was dropped in between.
+ * Compares a sample of rows in a restored database with the live database, as part of a test restore. Rows that were
+ * written after the checkpoint naturally differ, so only rows that have the same version in both files are compared.
+ * Those must have equal hashes, unless `schema drop` has erased data from their table in the meantime.
  */
 import { Database } from "@patina/sqlite";
 import { readMeta, rowsTable } from "../tables/layout.js";
@@ -9,7 +10,7 @@ import { parseSchema, type TableSchema } from "../tables/schema.js";
 import { quoteName } from "../sql/tokens.js";
 
 export interface Sample {
-  /** Rows that both copies have in the same version. */
+  /** How many of the sampled rows have the same version in both databases. */
   readonly compared: number;
   /** Tables with a row that differs. */
   readonly differing: readonly string[];
@@ -42,7 +43,7 @@ export function compareSample(restoredPath: string, livePath: string, perTable: 
   }
 }
 
-/** For each row that both copies have in the same version, whether it is the same. */
+/** Returns one entry for each sampled row that has the same version in both databases: true if the hashes match. */
 function compareTable(restored: Database, live: Database, table: TableSchema, rows: number): boolean[] {
   const key = table.key.map(quoteName);
   const select = `SELECT o.origin, _patina_version, _patina_hash, ${key.join(", ")} FROM ${quoteName(rowsTable(table.name))}

@@ -1,6 +1,8 @@
 /**
- * Scrub: compares the rows with the digest that is kept beside them. It finds rows written around the engine, flipped
- * bits, and images that differ from their manifest.
+ * Checks the integrity of a database's rows, which is called a scrub. It hashes every row again, and compares the
+ * results with the stored digest, which has one sum of hashes for each table and bucket (group of keys). A scrub finds
+ * flipped bits, rows that someone changed directly in the SQLite file, and checkpoint images that differ from their
+ * manifest.
  */
 import type { Stamp } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -14,6 +16,7 @@ import { eachRow } from "../rows/rows.js";
 import { quoteName } from "../sql/tokens.js";
 import { parseSchema } from "../tables/schema.js";
 
+/** A bucket whose rows add up to `found`, although the digest says `expected`. */
 export interface ScrubFinding {
   readonly table: string;
   readonly bucket: number;
@@ -27,8 +30,8 @@ export function scrub(db: Database): ScrubFinding[] {
 }
 
 /**
- * Like `scrub`, table by table. Each table is read with its digest in one snapshot, and no longer than necessary, since
- * the write-ahead log cannot be reset meanwhile.
+ * Like `scrub`, but yields after each table. Each table and its digest are read in a separate transaction, because
+ * SQLite cannot reset the write-ahead log while a read transaction is open.
  */
 export function* scrubTables(db: Database): Generator<ScrubFinding[], void, void> {
   const names = db.transaction(() => {
@@ -38,9 +41,12 @@ export function* scrubTables(db: Database): Generator<ScrubFinding[], void, void
   for (const name of names) yield db.transaction(() => scrubTable(db, name))();
 }
 
-/** Adds up the hashes that the rows store, which is far faster than a scrub, and finds missing rows but no changed values. */
+/**
+ * Whether the hashes stored in the rows add up to the digest. This is much faster than a scrub. It detects missing
+ * rows, but not changed values.
+ */
 export function storedHashesAddUp(db: Database, digest: Digest): boolean {
-  // In halves, because SQLite refuses a sum that overflows.
+  // The high and low 32 bits are summed separately, because SQLite fails on a sum that overflows.
   const sum = (column: string, from: string, ...params: string[]): bigint => {
     const sql = `SELECT coalesce(sum(${column} >> 32), 0), coalesce(sum(${column} & 4294967295), 0) FROM ${from}`;
     const [high, low] = db
@@ -90,7 +96,8 @@ function sumRows(
   const sums = new BigUint64Array(BUCKETS);
   for (const { keyBytes, values, clock, unknownColumns: own } of eachRow(db, table, unknownColumns)) {
     const stamp: Stamp | undefined = clock && { ...clock, origin: originOf(clock.origin) };
-    // A row without a clock was written around the engine. Its hash was never counted, so the sums will differ.
+    // A row without a timestamp was inserted directly into the file. The digest lacks its hash, so the sums will
+    // differ.
     const known = stamp ?? { epoch: 0, hlc: 0n, origin: "", version: 0 };
     addHash(sums, keyBytes, rowHash(table.name, keyBytes, known, encodeState(table, values, own)));
   }

@@ -1,11 +1,13 @@
 /**
- * A delta: a file with all changes to a database since an earlier state of its cluster. A copy with that earlier state
- * reaches exactly the later state by applying it, as with anti-entropy.
+ * Writes and reads deltas, the files of incremental checkpoints. A delta contains all changes that a database has
+ * received since an earlier checkpoint. Applying it to that checkpoint gives exactly the later state, just as if the
+ * changes had been replicated.
  *
  *   file := magic, (length u32, part)…
  *   part := count varint, changes…, (0 | 1, origin, ranges text)
  *
- * Versions that were overwritten since are only listed as empty, so a delta is not larger than the rows that changed.
+ * Versions (transactions) whose rows have all been overwritten are only listed by number, so a delta is no larger than
+ * the rows that changed.
  */
 import { closeSync, fsyncSync, openSync, readSync, writeSync } from "node:fs";
 import {
@@ -46,7 +48,7 @@ import { readMeta, type Table } from "../tables/layout.js";
 import { defaultStoreLimits } from "../sqlite/limits.js";
 
 export interface DeltaLimits {
-  /** Changes per delta. Beyond that an image is cheaper to restore. */
+  /** The most changes in one delta. Beyond this number, a full image is faster to restore. */
   readonly changesMax: number;
 }
 
@@ -55,8 +57,10 @@ export const DEFAULT_DELTA_LIMITS: DeltaLimits = { changesMax: 200_000 };
 export type Delta =
   | { readonly kind: "delta"; readonly facts: ImageFacts; readonly changes: number; readonly bytes: number }
   /**
-   * `behind`: this database lacks versions of the earlier state, or its own state is incomplete. `collected`: a
-   * deletion since then is forgotten already. `too-long`: the delta would have too many changes.
+   * No delta could be taken, for one of these reasons:
+   * - `behind`: this database lacks versions of the earlier checkpoint, or its own state is incomplete.
+   * - `collected`: a tombstone that the delta would need has already been purged.
+   * - `too-long`: the delta would have too many changes.
    */
   | { readonly kind: "behind" | "collected" | "too-long" };
 
@@ -68,8 +72,8 @@ const RANGES_TEXT_MAX = 1 << 20;
 const ORIGIN_DIGITS = 48;
 
 /**
- * Writes everything that `path` has beyond `since` to the new file `deltaPath`, from one snapshot. It does not write to
- * the database, but blocks while it reads: run it in a worker.
+ * Writes the changes that the database at `path` has beyond the version vector `since` to the new file `deltaPath`. It
+ * reads one snapshot, and does not modify the database. It blocks, so run it in a worker thread.
  */
 export function takeDelta(path: string, since: Holdings, deltaPath: string, limits = DEFAULT_DELTA_LIMITS): Delta {
   const db = new Database(path, { readonly: true, fileMustExist: true });
@@ -86,7 +90,8 @@ export function takeDelta(path: string, since: Holdings, deltaPath: string, limi
         let wanted = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
         while (!wanted.isEmpty) {
           const { changes, empty } = extractor.extract(origin, wanted, PART_BYTES, () => undefined);
-          // The earlier state may still have a tombstone that beats such a late write.
+          // This write may be older than a tombstone that was purged here, but that the earlier checkpoint still has.
+          // The write would then lose during a restore, and the restored rows would differ from this database's.
           if (changes.some(({ hlc }) => hlc <= horizon)) return { kind: "collected" };
           writer.part(changes, empty.isEmpty ? undefined : { origin, versions: empty });
           if (writer.changes > limits.changesMax) return { kind: "too-long" };
@@ -217,7 +222,7 @@ function readPart(file: number, length: number): DeltaPart {
   return { changes, empties };
 }
 
-/** Undefined at the end of the file. */
+/** Reads exactly `length` bytes. Returns undefined at the end of the file, and throws if the file is truncated. */
 function readAll(file: number, length: number): Buffer | undefined {
   const bytes = Buffer.alloc(length);
   let at = 0;

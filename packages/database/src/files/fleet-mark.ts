@@ -1,4 +1,8 @@
-/** The fleet that a database belongs to: the certificate authorities that its agent has last trusted. */
+/**
+ * Records in a database which fleet it belongs to. A fleet is identified by the CAs that the database's agent last
+ * trusted. A starting agent compares them with its own CAs, so that it does not use a data directory that is left over
+ * from another fleet with the same cluster name.
+ */
 import { Database } from "@patina/sqlite";
 import { readMeta, writeMeta } from "../tables/layout.js";
 import { generationIn } from "./identity.js";
@@ -9,10 +13,13 @@ export interface FleetMark {
 }
 
 const KEY = "fleet";
-/** A running agent does not wait longer for a user's transaction. */
+/** How long to wait for the write lock, which a user's transaction may be holding while the agent runs. */
 const LOCKED_MS_MAX = 250;
 
-/** Undefined without a database or a mark. A restored database has no node, so the mark of the checkpoint's taker does not count. */
+/**
+ * Returns undefined if there is no database or no record. A record that came with a restored checkpoint is ignored,
+ * because it names the node that took the checkpoint, and a restored database has no node id yet.
+ */
 export function fleetMarkIn(path: string): FleetMark | undefined {
   if (generationIn(path) === undefined) return undefined;
   const db = new Database(path, { readonly: true, fileMustExist: true });

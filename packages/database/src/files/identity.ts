@@ -1,4 +1,9 @@
-/** The identity of a database file: its cluster and generation, its node, and the id of its versions. */
+/**
+ * Reads and assigns the identity that is stored in a database file: its cluster, its generation (which increases with
+ * each restore), its node and its database id. The node and the database id together form the origin under which the
+ * file numbers its transactions. The identity is checked whenever the file is opened, so that an agent neither uses
+ * another cluster's data nor reuses another writer's numbers.
+ */
 import { existsSync } from "node:fs";
 import { AppError, type ClusterId, type DbId, type NodeId } from "@patina/base";
 import { Database } from "@patina/sqlite";
@@ -36,7 +41,7 @@ export function checkCluster(db: Database, cluster: ClusterId, path: string): nu
   return Number(readMeta(db, "generation"));
 }
 
-/** The file's database id. A new one, if the file is new, restored, or was another node's. */
+/** Returns the file's database id. A file that is new, restored or taken from another node is first given a new id. */
 export function adoptDbId(db: Database, node: NodeId, newDbId: () => DbId): DbId {
   const known = readMeta(db, "db");
   if (known !== undefined && readMeta(db, "node") === node) return known;

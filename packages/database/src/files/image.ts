@@ -1,6 +1,8 @@
 /**
- * An image: a consistent copy of a database from which any node can start. It shows one moment, whatever is written
- * meanwhile. The identity of its node is removed, and the held versions stay.
+ * Creates images, the database files in full checkpoints, and describes them for their manifests. An image is a
+ * consistent copy of the database at one moment, even if the agent keeps writing during the copy. The node's identity
+ * is removed, so that any node can start from the image. The record of which transactions it contains is kept, so that
+ * the node only has to fetch later ones.
  */
 import { AppError, heldVersions } from "@patina/base";
 import { Database } from "@patina/sqlite";
@@ -18,15 +20,16 @@ import { quoteName } from "../sql/tokens.js";
 /** Tables about the cluster itself. The digest of the data leaves them out, since a restore changes them. */
 export const OWN_TABLES: readonly string[] = [MEMBERS_TABLE.name, CHECKPOINTS_TABLE.name];
 
+/** The description of a database that goes into a checkpoint's manifest. */
 export interface ImageFacts {
   readonly cluster: string;
   readonly generation: number;
   readonly schema: { readonly hash: string; readonly sql: string };
-  /** False while its rows depend on versions that it does not hold. */
+  /** False if the replica is incomplete, which means that its rows depend on versions that it has not received. */
   readonly isWhole: boolean;
-  /** By origin, the held versions as text: `1-40,42`. */
+  /** The versions that the database holds of each origin, as text such as `1-40,42`. */
   readonly holdings: Readonly<Record<string, string>>;
-  /** The latest stamp held, in decimal. */
+  /** The latest timestamp in the database, in decimal. */
   readonly hlc: string;
   /** The state digest, 64 hex digits. */
   readonly digest: string;
@@ -34,10 +37,10 @@ export interface ImageFacts {
 }
 
 const SLICE_BYTES = 1 << 20;
-/** With a larger share of free pages, the copy is written anew without them. */
+/** If more than this share of the pages is free, the copy is compacted with `VACUUM INTO`. */
 const FREE_SHARE_MAX = 0.25;
 
-/** Called after each slice with its bytes. The copy waits, so the caller may flush the file and pause. */
+/** Called after each copied slice with its size. Copying waits for the call, so it can flush the file or pause. */
 export type AfterSlice = (bytes: number) => void;
 
 /**
@@ -56,7 +59,7 @@ export async function takeImage(
   return becomeImage(imagePath);
 }
 
-/** The disk space that an image needs at least: the pages in use, whether they are in the file or still in its write-ahead log. */
+/** The minimum disk space for an image: the size of all pages in use, including those still in the write-ahead log. */
 export function leastImageBytes(store: { read(sql: string): unknown[][] }): number {
   const [row] = store.read(
     "SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size",
@@ -68,7 +71,7 @@ export function leastImageBytes(store: { read(sql: string): unknown[][] }): numb
 export function becomeImage(imagePath: string): ImageFacts {
   const image = new Database(imagePath, { fileMustExist: true });
   try {
-    image.pragma("journal_mode = DELETE"); // One file: a copy of a database with a write-ahead log would create a log too.
+    image.pragma("journal_mode = DELETE"); // An image must be a single file, without a write-ahead log.
     image.prepare(`DELETE FROM _patina_meta WHERE key IN ('node', 'db') OR ${KEPT_ROWS}`).run();
     image.prepare("DELETE FROM _patina_fenced").run();
     checkPages(image);
@@ -97,8 +100,9 @@ export function scrubImage(imagePath: string): void {
 }
 
 /**
- * Copies page by page in one read transaction. Pages keep their places, so unchanged data gives the same chunks as in
- * the last image. Slices leave the disk free for others at times, while `VACUUM INTO` writes as fast as it can.
+ * Copies the database page by page in one read transaction. Pages keep their positions, so unchanged data yields the
+ * same chunks as in the previous image. Copying in slices also lets other work use the disk, whereas `VACUUM INTO`
+ * writes as fast as it can.
  */
 async function copyDatabase(path: string, copyPath: string, afterSlice: AfterSlice, roomBytes: number): Promise<void> {
   const source = new Database(path, { readonly: true, fileMustExist: true });

@@ -1,4 +1,9 @@
-/** Moves stamps from the future to the present. Rows change without a new version, so only a new generation may begin with the result. */
+/**
+ * Repairs a restored database that contains timestamps from the future, as written by a host with a wrong clock. Rows
+ * with such timestamps would win against later writes, so a restore lowers the timestamps to the present. This changes
+ * rows without creating versions that could be replicated, so the result may only be used to start a new generation of
+ * the cluster.
+ */
 import { type Hlc, must, originNode, type RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { Digest } from "../log/digest.js";
@@ -19,7 +24,10 @@ const STAMPED_META = ["floor", "horizon"];
 
 type Lowered = (hlc: Hlc) => Hlc;
 
-/** Stamps above `now` follow it tick by tick. They keep their order, which decides about dropped columns and hand-overs. */
+/**
+ * Replaces the timestamps above `now` with `now + 1`, `now + 2` and so on. Their order is preserved, because it decides
+ * whether a value predates a dropped column or a change of owner.
+ */
 export function lowerStamps(db: Database, now: Hlc): void {
   const places = [
     ...STAMPED_TABLES.map((name) => [RESERVED_PREFIX + name, "hlc"] as const),
@@ -46,7 +54,7 @@ export function lowerStamps(db: Database, now: Hlc): void {
   })();
 }
 
-/** A row's hash covers its stamp. */
+/** Updates the row hashes and the digest, because a row's hash includes its timestamp. */
 function rehash(db: Database, now: Hlc, lowered: Lowered): void {
   const [origins, digest, unknown] = [new Origins(db), new Digest(db), new UnknownRows(db)];
   const replaceHash = (table: string, key: Uint8Array, clock: Omit<Clock, "hash">, state: Uint8Array): bigint => {
@@ -73,8 +81,9 @@ function rehash(db: Database, now: Hlc, lowered: Lowered): void {
 }
 
 /**
- * The deletions of `sound` that a stamp above `now` has beaten in `db`. A deletion from before the writer's last right stamp is left out,
- * since the writer has certainly created the row again after it.
+ * Finds the rows that are deleted in `sound`, a database without future timestamps, but that survive in `db` because of
+ * a timestamp above `now`. Returns the writes that delete them again. A deletion from before the writer's last correct
+ * timestamp is skipped, because the writer must have recreated the row after it.
  */
 export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWrite[] {
   const origins = new Origins(db);

@@ -1,6 +1,7 @@
 /**
- * Writes the rows that a database has beyond an earlier state, and that a restore would lose: one line of JSON each,
- * for people and for `patina salvage replay`. The database is given up, so everything that can be read is written.
+ * Saves the rows that a restore would lose, because they were written after the restored checkpoint. Each row or
+ * deletion becomes one line of JSON, which an operator can read, or write back with `patina salvage replay`. The old
+ * database is about to be replaced, so everything that can be read from it is saved.
  */
 import { closeSync, fsyncSync, openSync, rmSync, writeSync } from "node:fs";
 import {
@@ -41,7 +42,10 @@ export interface SalvagedRow {
   readonly at: string;
   /** How often the row had changed its owner. Files of earlier releases lack it. */
   readonly epoch?: number;
-  /** A deletion whose tombstone was gone. `origin` and `version` are those of the deleted row, and `at` is the latest possible time. */
+  /**
+   * Set for a deletion whose tombstone had been purged. `origin` and `version` are then those of the deleted row, and
+   * `at` is the latest time at which the deletion can have happened.
+   */
   readonly forgotten?: true;
 }
 
@@ -49,8 +53,9 @@ const PART_BYTES = 1 << 20;
 
 export interface SalvageOptions {
   /**
-   * The database that replaces this one. Only it shows deletions that the old one has forgotten. A row that it has with the same stamp is not
-   * lost, although its version is not held: a rebuilt index copies the users' rows in that way.
+   * The path of the database that replaces the old one. Comparing the two is the only way to find deletions whose
+   * tombstones were purged. A row that both have with the same timestamp is not saved, even if its version differs, as
+   * happens when a rebuild of the index copies the users' rows.
    */
   readonly restored?: string | undefined;
   /** Tables that are left out, because their rows will be written again. */
@@ -60,8 +65,8 @@ export interface SalvageOptions {
 type IsLost = (table: Table, row: RowChange) => boolean;
 
 /**
- * Writes the rows that `path` has beyond `since` to the file `toPath`, and returns their number. Whenever this is
- * interrupted, `toPath` is either complete or unchanged.
+ * Writes the rows that `path` has beyond the version vector `since` to the file `toPath`, and returns their number. If
+ * this is interrupted, `toPath` is either complete or unchanged.
  */
 export function salvage(path: string, since: Holdings, toPath: string, options: SalvageOptions = {}): number {
   const part = `${toPath}.part`;
@@ -108,7 +113,7 @@ function isMissingIn(db: Database): IsLost {
   };
 }
 
-/** By table, the number of rows that `path` has beyond `since`. Run it in a worker. */
+/** Counts the rows of each table that `path` has beyond `since`. It blocks, so run it in a worker thread. */
 export function countBeyond(path: string, since: Holdings): Record<string, number> {
   const counts: Record<string, number> = {};
   forEachBeyond(path, since, (lines) => {
@@ -141,7 +146,10 @@ function forEachBeyond(
   }
 }
 
-/** The rows of `restored` that `path` once had, and of which it has neither a later state nor a tombstone. */
+/**
+ * Finds the deletions whose tombstones `path` has purged. These are the rows of `restored` that `path` once received,
+ * but for which it now has neither a row nor a tombstone.
+ */
 function forEachForgotten(path: string, restored: string, take: (lines: readonly SalvagedRow[]) => void): void {
   const db = new Database(path, { readonly: true, fileMustExist: true });
   try {
@@ -155,10 +163,8 @@ function forEachForgotten(path: string, restored: string, take: (lines: readonly
     for (const { name, rowsTable, key: columns, isHidden } of tables.values()) {
       const there = db.prepare("SELECT name FROM pragma_table_info(?, 'restored')").pluck().all(rowsTable);
       if (isHidden || name.startsWith(RESERVED_PREFIX) || !columns.every((it) => there.includes(it))) continue;
-      const [rows, keyOf] = [
-        quoteName(rowsTable),
-        (as: string) => columns.map((it) => `${as}.${quoteName(it)}`).join(),
-      ];
+      const rows = quoteName(rowsTable);
+      const keyOf = (alias: string): string => columns.map((it) => `${alias}.${quoteName(it)}`).join();
       const sql = `SELECT known.origin, old._patina_version, old._patina_epoch, ${keyOf("old")} FROM restored.${rows} AS old
         JOIN restored._patina_origins AS known ON known.idx = old._patina_origin
         WHERE old._patina_hlc <= ? AND NOT EXISTS (SELECT 1 FROM main.${rows} AS now WHERE (${keyOf("now")}) = (${keyOf("old")}))`;
@@ -179,7 +185,7 @@ function forEachForgotten(path: string, restored: string, take: (lines: readonly
   }
 }
 
-/** Leaves out the engine's own tables, which describe a cluster that no longer exists. */
+/** Converts a change to lines of the file. System tables are skipped, since they describe the replaced cluster. */
 function linesOf(
   { origin, version, hlc, body }: Change,
   tables: ReadonlyMap<string, Table>,
@@ -206,7 +212,7 @@ function valuesOf(table: Table, state: Uint8Array, bytesMax: number): (readonly 
   );
 }
 
-/** A nearly full disk may write a part of the text. Only the next write reports the error. */
+/** Writes in a loop, because a nearly full disk may accept part of the text, and only fail on the next write. */
 function writeWhole(file: number, text: string): void {
   const bytes = Buffer.from(text);
   for (let at = 0; at < bytes.length;) at += writeSync(file, bytes, at);

@@ -1,14 +1,14 @@
 /**
- * The change log: which rows each version wrote, so that versions can be read back for peers. An index on each row's
- * (origin, version) would answer the same, but every write would move its entry to another random page, which costs
- * more than the row itself. Here a version appends one entry with the keys of all its rows, or a few entries if there
- * are many.
+ * Records which rows each version (transaction) wrote, so that the version can be rebuilt for a peer that missed it.
+ * Each version appends one entry with the keys of its rows, or several entries if there are many keys. An index on each
+ * row's (origin, version) would give the same information, but every write would move an index entry to a random page,
+ * which costs more than writing the row.
  *
- * A key is dead once a later version has overwritten its row. Readers skip dead keys, and a background sweep removes
- * them.
+ * A logged key is dead once a later version has overwritten its row. Readers skip dead keys, and a background sweep
+ * removes them.
  *
- *   write ─► append (origin, version, keys)       read: a key counts if the row's clock still names this version
- *   sweep: starts when dead keys may exceed a quarter of the living; checks all versions, a slice at a time
+ *   write ─► append (origin, version, keys)       read: a key is live if its row still has this version
+ *   sweep: starts when dead keys may exceed a quarter of the live keys; checks all versions in batches
  *
  *   keys := (table text, count, key bytes…)…
  */
@@ -21,13 +21,13 @@ import type { Origins } from "./origins.js";
 type Place = readonly [origin: number, version: number, part: number];
 type Entry = [...Place, count: number, keys: Buffer];
 
-/** A sweep starts when dead keys may exceed `DEAD_MIN` and this share of the living keys. */
+/** A sweep starts when the dead keys may exceed this share of the live keys, plus `DEAD_MIN`. */
 const DEAD_SHARE = 0.25;
 const DEAD_MIN = 2000;
-/** About the size of an entry's keys. In a table WITHOUT ROWID, SQLite would put a longer entry on an overflow page. */
+/** The approximate size limit of an entry. In a table WITHOUT ROWID, a longer entry would need an overflow page. */
 const ENTRY_BYTES_MAX = 400;
 
-/** Numbers of parts from here on are for rows that were logged one by one, not with their whole version. */
+/** Part numbers from here upwards are used by `appendMore`, for rows that arrive without the rest of their version. */
 const MORE_FROM = 1 << 20;
 
 const APPEND = new SharedStatement("INSERT OR REPLACE INTO _patina_log VALUES (?, ?, ?, ?, ?)");
@@ -41,7 +41,9 @@ export class ChangeLog {
   readonly #drop: PreparedStatement;
   readonly #lastPart: PreparedStatement;
   #keys: number;
-  /** Living keys when the last sweep ended, and the growth since. Before the first sweep this is an estimate. */
+  /**
+   * The live keys at the end of the last sweep, plus the rows added since. Before the first sweep, it is an estimate.
+   */
   #alive: number;
   #swept: { readonly after: Place; readonly kept: number } | undefined;
 
@@ -73,8 +75,8 @@ export class ChangeLog {
   }
 
   /**
-   * Logs more rows of a version. They get numbers of their own, since the version as a whole may still arrive, and its
-   * parts must not replace these.
+   * Logs additional rows of a version, for example from a snapshot. They get separate part numbers, because the
+   * complete version may still arrive, and its entries must not replace these.
    */
   appendMore(db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
     if (keys.length === 0) return;
@@ -92,12 +94,17 @@ export class ChangeLog {
     this.#keys += keys.length; // After a rollback this counts too many keys, which only starts a sweep earlier.
   }
 
-  /** Tells by how many rows the tables have grown or shrunk. A new row leaves no dead key, so it starts no sweep. */
+  /**
+   * Records how many rows the tables have gained or lost, so that inserts, which leave no dead keys, start no sweep.
+   */
   noteGrowth(rows: number): void {
     this.#alive = Math.max(0, this.#alive + rows);
   }
 
-  /** The rows that a merge has brought without their version, even if they were overwritten or deleted since. */
+  /**
+   * Returns the keys of rows that arrived in a merge and whose version is not held yet. It includes rows that have
+   * since been overwritten or deleted.
+   */
   unheld(): LoggedKey[] {
     const sql = `SELECT keys FROM _patina_origins AS known CROSS JOIN _patina_log AS log
       WHERE log.origin = known.idx AND log.version > known.head`;
@@ -120,7 +127,8 @@ export class ChangeLog {
     const { after, kept } = this.#swept ?? { after: [-1, 0, 0], kept: 0 };
     const entries = this.#entriesAfter(after, keysMax);
     const living = entries.map(([origin, version, , , bytes]) => {
-      if (version > this.#origins.holding(this.#origins.originOf(origin)).head) return decodeKeys(bytes); // See `unheld`.
+      // `unheld` needs all keys of a version that is not held yet, even the dead ones.
+      if (version > this.#origins.holding(this.#origins.originOf(origin)).head) return decodeKeys(bytes);
       return decodeKeys(bytes).filter((key) => this.#reader.isCurrent(origin, version, key));
     });
     const lookedAt = entries.reduce((total, [, , , count]) => total + count, 0);

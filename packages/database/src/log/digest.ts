@@ -1,9 +1,10 @@
 /**
- * The state digest: for each table and bucket, the sum mod 2^64 of the hashes of the live rows.
+ * Maintains the digest, a fingerprint of all live rows in a database. Each table's rows are divided by key into 256
+ * buckets, and the digest stores the sum of the row hashes in each bucket, modulo 2^64.
  *
- * It changes in the transaction that writes the row, so members with equal holdings must have equal digests at any
- * moment. That proves at run time that they have converged. It is a sum and not XOR, because with XOR a row that is
- * there twice cancels itself.
+ * The digest is updated in the same transaction as the rows. Members that have applied the same transactions must
+ * therefore always have equal digests, which lets them verify at run time that they have converged. Hashes are added
+ * rather than XORed, because XOR would let a duplicated row cancel itself out.
  */
 import { createHash } from "node:crypto";
 import { endianness } from "node:os";
@@ -20,7 +21,7 @@ export class Digest {
   readonly #db: Database;
   readonly #sums = new Map<string, BigUint64Array>();
   readonly #touched = new Set<string>();
-  /** The total of a table's buckets, until a row of the table changes. Empty for a table without rows. */
+  /** Caches the total of each table's buckets until the table changes. The text is empty for a table without rows. */
   readonly #totals = new Map<string, string>();
 
   constructor(db: Database) {
@@ -117,6 +118,7 @@ export function sumText(sum: bigint): string {
   return BigInt.asUintN(64, sum).toString(16).padStart(16, "0");
 }
 
+/** Assigns an encoded key to its bucket, using the FNV-1a hash. */
 export function bucketOf(key: Uint8Array): number {
   let hash = 0x811c9dc5;
   for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ (key[i] as number), 0x01000193);

@@ -1,10 +1,11 @@
 /**
- * Reads versions back from the rows, for peers that lack them. The log names the rows that each version wrote, and the
- * current state of these rows is sent. A version whose rows were all overwritten later is sent as empty.
+ * Rebuilds past versions (transactions) from the current rows, for peers that missed them and for incremental
+ * checkpoints. The change log names the rows that each version wrote, and those that have not been overwritten since
+ * are sent. A version with no such rows left is reported as empty.
  *
- * A change never carries more rows than are still current. The deletion of a row may be forgotten here, so a change
- * that still had the row would bring it back at a new peer. The original bytes are sent only while all their rows are
- * current.
+ * Overwritten or deleted rows must never be sent. If a row was deleted and its tombstone purged, an old change that
+ * still contained the row would bring it back at a new peer. A change's original bytes are therefore reused only while
+ * all its rows are current.
  */
 import { type Change, heldVersions, type Lookups, type OriginId, type Range, Ranges } from "@patina/base";
 import type { GenerationFence } from "./generation-fence.js";
@@ -16,7 +17,7 @@ import { bodyRowCount, encodeBody } from "../rows/row-codec.js";
 
 const ROW_BYTES_USUAL = 400;
 
-/** What is left of a version. Without a change, later versions have overwritten all its rows. */
+/** A rebuilt version. `change` is undefined if later versions have overwritten all its rows. */
 interface ReadBack {
   readonly version: number;
   readonly change: Change | undefined;
@@ -53,9 +54,10 @@ export class Extractor {
   }
 
   /**
-   * The held versions among `wanted`, oldest first, until their bodies reach `bytesMax` or `lookups` are used up. The last version may
-   * exceed both. Bytes alone would not bound the work, since an overwritten row takes as long to look up as any other, and adds none.
-   * `recent` may return a version's original bytes.
+   * Returns those of the `wanted` versions that the database holds, oldest first. It stops after the version that
+   * reaches `bytesMax` or uses up the budget of row `lookups`. A byte limit alone would not bound the work, because an
+   * overwritten row costs a lookup but adds no bytes. `recent` supplies a version's original bytes if they are still
+   * cached.
    */
   extract(
     origin: OriginId,
@@ -79,7 +81,7 @@ export class Extractor {
     return { changes, empty: held.intersect(Ranges.of(1, last)).subtract(sent) };
   }
 
-  /** In the order of versions. It leaves out those of which the log has no key left, except for the last of each span. */
+  /** Yields versions in order. Versions without keys in the log are skipped, except for the last one of each range. */
   *#readBack(origin: OriginId, held: Ranges, recent: Recent): Generator<ReadBack, void, void> {
     const index = this.#origins.knownIndex(origin);
     if (index === undefined) return;
@@ -88,11 +90,12 @@ export class Extractor {
       let low = first;
       for (const [from, to] of refused.isEmpty ? [] : refused.intersect(Ranges.of(first, last)).spans) {
         yield* this.#fromLog(origin, index, [low, from - 1], recent);
-        // Some of its rows may be here through a snapshot. A version is sent once, so the quarantined change goes out instead.
+        // The log may list some rows of a quarantined version, if a snapshot brought them. Each version is sent only
+        // once, so the quarantined change is sent instead of those rows.
         for (low = from; low <= to; low++) yield this.#fromQuarantine(origin, index, low);
       }
       yield* this.#fromLog(origin, index, [low, last], recent);
-      yield { version: last, change: undefined, lookups: 1 }; // Finding nothing takes time, too.
+      yield { version: last, change: undefined, lookups: 1 }; // Even an empty range costs a lookup.
     }
   }
 
@@ -109,7 +112,7 @@ export class Extractor {
     }
   }
 
-  /** Its body may be malformed, so only its bytes tell how much work it is. */
+  /** A quarantined change may be malformed, so its cost is estimated from its size instead of its number of rows. */
   #fromQuarantine(origin: OriginId, index: number, version: number): ReadBack {
     const change = this.#quarantine.read(origin, index, version);
     const lookups = 1 + (change?.body.length ?? 0) / ROW_BYTES_USUAL;

@@ -1,7 +1,10 @@
 /**
- * The fence of a generation. A restore begins a new generation from a checkpoint, in order to undo what was written
- * after it. So every origin in the checkpoint is closed at its last version there, and all new stamps are above a
- * floor. Changes beyond the fence belong to the old generation and are refused.
+ * Keeps the writes that a restore has reverted from returning through replication. A restore starts a new generation of
+ * the cluster from a checkpoint, but a member that missed the restore may still send later writes of the old
+ * generation.
+ *
+ * The fence rejects those writes by two rules. Each origin (writer) in the checkpoint is closed at the last version
+ * that the checkpoint has. Changes from any other origin must have a timestamp above the generation's floor.
  */
 import type { Change, Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -9,10 +12,10 @@ import { readMeta } from "../tables/layout.js";
 import type { Origins } from "./origins.js";
 
 export class GenerationFence {
-  /** All stamps of this generation are greater. 0 if the cluster was never restored. */
+  /** All changes of this generation have a greater timestamp. It is 0 if the cluster has never been restored. */
   readonly floor: Hlc;
   readonly #origins: Origins;
-  /** The last version of each closed origin, by the origin's dense number. */
+  /** The last version of each closed origin, keyed by the origin's local index. */
   readonly #heads: ReadonlyMap<number, number>;
 
   constructor(db: Database, origins: Origins) {
@@ -23,8 +26,8 @@ export class GenerationFence {
   }
 
   /**
-   * The stamp for a version that is read back from its rows. Rows may carry older stamps of their own, and from these
-   * alone a peer would take a version of this generation for one of the old.
+   * Returns the timestamp for a change that is rebuilt from its rows. Rows can carry explicit timestamps below the
+   * floor, so a change of this generation is raised above the floor. A peer's fence would otherwise reject it.
    */
   stampOf(index: number, rows: readonly { readonly hlc: Hlc }[]): Hlc {
     const high = rows.reduce<Hlc>((highest, { hlc }) => (hlc > highest ? hlc : highest), 0n);

@@ -1,7 +1,8 @@
 /**
- * The hash chain of an origin's versions: each link is a hash of the change's bytes and the link before. A member that
- * knows the link of a version can check that the next version continues it. A broken chain shows that a database was
- * copied, or restored from an old copy, and that two histories share one database id.
+ * Computes the hash chain over the versions (transactions) that one database writes. Each link is a hash of the
+ * change's bytes and of the previous link, so a member that knows one link can check that the next version follows from
+ * it. A broken chain shows that the database was cloned or reset to an old copy, and that two different histories now
+ * share its id.
  */
 import { ByteWriter, type Change } from "@patina/base";
 import { hashOf } from "../rows/row-codec.js";

@@ -1,6 +1,7 @@
 /**
- * Looks up links of the hash chains. This database keeps the links of its latest versions: if a peer knows another link
- * for one of them, another copy of this database has issued versions under the same id.
+ * Stores and looks up links of the hash chains that cover each writer's transactions (see `hash-chain.ts`). A database
+ * keeps the links of its own latest versions, and members compare them when they connect. If a peer knows a different
+ * link for the same version, another copy of this database has been writing under the same id.
  */
 import type { OriginId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -8,14 +9,14 @@ import type { Link } from "./hash-chain.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 import type { Origins } from "./origins.js";
 
-/** Links kept. A peer that is further behind cannot be checked until it has caught up. */
+/** How many links are kept. A peer that is further behind cannot be checked until it has caught up. */
 const LINKS_MAX = 8192;
 
 const PUT = new SharedStatement("INSERT OR REPLACE INTO _patina_links VALUES (?, ?, ?)");
 const READ = new SharedStatement("SELECT chain FROM _patina_links WHERE slot = ? AND version = ?", (it) => it.pluck());
 const FORGET = new SharedStatement("DELETE FROM _patina_links");
 
-/** Call it inside the transaction that issues the version. */
+/** Stores a link in a ring of `LINKS_MAX` slots. Call it inside the transaction that issues the version. */
 export function noteLink(db: Database, { version, chain }: Link): void {
   PUT.on(db).run(version % LINKS_MAX, version, BigInt.asIntN(64, chain));
 }
@@ -38,8 +39,8 @@ export class Chains {
   }
 
   /**
-   * The last version of an origin that was applied with its original bytes; undefined if a later one was read back from
-   * rows.
+   * Returns the link of an origin's latest version. It is undefined if a peer rebuilt that version from its rows,
+   * because only a change with its original bytes carries a link.
    */
   latest(origin: OriginId): Link | undefined {
     const link = this.#parts.origins.link(origin);

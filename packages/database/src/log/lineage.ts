@@ -1,4 +1,8 @@
-/** What a database remembers about other copies of itself. `LineagePort` in the agent package describes each member. */
+/**
+ * Keeps the facts that tell a database whether other copies of it may exist, such as a clone of its disk. Two copies
+ * that write under one database id would issue the same version numbers for different content. The replication code
+ * reads these facts through `LineagePort`, to decide whether the database must take a new id.
+ */
 import type { Heads, OriginId } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { WriteGuard } from "../sqlite/write-guard.js";
@@ -11,8 +15,13 @@ const FORKS = "forks";
 export class Lineage {
   readonly #db: Database;
   readonly #guard: WriteGuard;
+  /** Identifies the address and the directory at which the database is running now. */
   readonly #place: string | undefined;
   #forks: Heads;
+  /**
+   * Set at startup if the checkpoints have later versions of this database (`old-copy`), or if the object store did not
+   * respond (`unconfirmed`).
+   */
   storeDoubt: "old-copy" | "unconfirmed" | undefined;
 
   constructor(db: Database, guard: WriteGuard, place: string | undefined) {
@@ -23,15 +32,17 @@ export class Lineage {
     if (readMeta(db, PLACE) === undefined) this.notePlace(db);
   }
 
+  /** Whether the database got its id at another address or in another directory, where a copy may still be using it. */
   get hasMoved(): boolean {
     return this.#place !== undefined && this.#guard.read(() => readMeta(this.#db, PLACE)) !== this.#place;
   }
 
-  /** Call it in the transaction that gives the database a new id. */
+  /** Records the current location. Call it in the transaction that gives the database a new id. */
   notePlace(db: Database): void {
     if (this.#place !== undefined) writeMeta(db, PLACE, this.#place);
   }
 
+  /** For each former id of this database, the version after which peers may hold different content. */
   get forks(): Heads {
     return this.#forks;
   }
@@ -42,7 +53,7 @@ export class Lineage {
   }
 }
 
-/** A new id has not been used anywhere. */
+/** Clears the recorded location when the database gets a new id, which cannot be in use anywhere else. */
 export function forgetPlace(db: Database): void {
   dropMeta(db, PLACE);
 }

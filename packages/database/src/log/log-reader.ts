@@ -1,6 +1,8 @@
 /**
- * Reads what is left of versions: the log names the rows that each version wrote, and a row's clock tells whether a
- * later version has overwritten it. It never writes, so it also serves read-only connections.
+ * Reads the change log, which lists the keys of the rows that each version (transaction) wrote. It also looks up each
+ * key's row, whose timestamp shows whether a later version has overwritten it. `Extractor` uses this to rebuild
+ * versions for peers, and `ChangeLog` to find the keys that it can remove. The reader never writes, so it also works on
+ * read-only connections.
  */
 import { ByteReader } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -18,7 +20,7 @@ export interface LoggedKey {
 
 export interface LoggedVersion {
   readonly version: number;
-  /** Of the rows that it wrote, whether or not they were overwritten since. */
+  /** The keys of all rows that the version wrote, including rows that have since been overwritten. */
   readonly keys: LoggedKey[];
 }
 
@@ -41,7 +43,7 @@ export class LogReader {
       .raw();
   }
 
-  /** Versions `low` to `high` in order, each read only when it is taken. Nothing may write until the caller has stopped. */
+  /** Lazily reads the versions from `low` to `high` in order. The connection must not write until iteration ends. */
   *versions(origin: number, low: number, high: number): Generator<LoggedVersion, void, void> {
     let logged: LoggedVersion | undefined;
     for (const [version, keys] of this.#read.iterate(origin, low, high) as Iterable<[number, Buffer]>) {

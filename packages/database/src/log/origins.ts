@@ -1,7 +1,10 @@
 /**
- * Every origin that this database knows: its held versions, its latest stamp, and the dense number that rows use for it
- * in their clocks. Memory mirrors the table `_patina_origins`, and changes in the transaction that applies a version,
- * or not at all.
+ * Maintains the database's version vector. An origin is the id under which one database writes, and its versions are
+ * its numbered transactions. For each origin, this class tracks the versions that the local database has applied
+ * ("holds"), the latest timestamp, and a small local index that rows store in place of the long id.
+ *
+ * The data is an in-memory mirror of the table `_patina_origins`. Changes are written by `flush` in the transaction
+ * that applies the version, and undone by `reload` if that transaction fails.
  */
 import {
   type Heads,
@@ -40,14 +43,14 @@ interface Known {
   readonly index: number;
   readonly origin: OriginId;
   holding: Holding;
-  /** A dependency: some rows were read back from a peer that had applied this origin's versions up to this one. */
-  dependsOn: number;
   /**
-   * The hash chain at the last version that was applied with its original bytes. Undefined if a later version was read
-   * back from rows.
+   * The replica is incomplete until it holds this origin's versions up to this one, because a peer may have omitted
+   * rows that those versions had overwritten.
    */
+  dependsOn: number;
+  /** The end of the origin's hash chain. It is undefined if the latest version arrived without its original bytes. */
   link: Link | undefined;
-  /** The origin's latest stamp. A restarted clock continues above it. */
+  /** The origin's latest timestamp. After a restart, the local clock continues above it. */
   hlc: Hlc;
 }
 
@@ -68,7 +71,7 @@ export class Origins {
     for (const row of statement.raw().safeIntegers(true).all() as Stored[]) this.#remember(knownOf(row));
   }
 
-  /** After a rollback, reads the origins again that the transaction may have changed. */
+  /** Reloads the origins that a rolled-back transaction may have changed. */
   reload(): void {
     const suspects = new Set([...this.#flushed, ...this.#changed]);
     this.#changed.clear();
@@ -98,7 +101,7 @@ export class Origins {
     return this.#byOrigin.get(origin)?.holding ?? NO_HOLDING;
   }
 
-  /** The highest stamp of any held version or merged row. */
+  /** Returns the latest timestamp of any held version or merged row, optionally ignoring one node's writes. */
   highWater(exceptOfNode?: string): Hlc {
     let high = 0n;
     for (const [origin, { hlc }] of this.#byOrigin)
@@ -106,23 +109,23 @@ export class Origins {
     return high;
   }
 
-  /** The origin's dense number, assigned at its first use. Call it inside a transaction. */
+  /** Returns the origin's local index, and assigns one on first use. Call it inside a transaction. */
   indexOf(origin: OriginId, db: Database): number {
     const known = this.#byOrigin.get(origin);
     if (known !== undefined) return known.index;
     const { lastInsertRowid } = INSERT.on(db).run(origin);
     const fresh = { origin, holding: NO_HOLDING, dependsOn: 0, hlc: 0n, link: FIRST_LINK };
     const added = this.#remember({ index: Number(lastInsertRowid), ...fresh });
-    this.#changed.add(added); // A rollback takes the number back.
+    this.#changed.add(added); // This lets `reload` remove the index after a rollback.
     return added.index;
   }
 
-  /** The dense number, if the origin has one. */
+  /** Returns the origin's local index, without assigning one. */
   knownIndex(origin: OriginId): number | undefined {
     return this.#byOrigin.get(origin)?.index;
   }
 
-  /** The same versions by dense number, without unknown origins. */
+  /** Re-keys `heads` by local index, and leaves out unknown origins. */
   byIndex(heads: Heads): Map<number, number> {
     const known = [...heads].map(([origin, head]) => [this.knownIndex(origin), head] as const);
     return new Map(known.filter((it): it is [number, number] => it[0] !== undefined));
@@ -142,9 +145,7 @@ export class Origins {
     this.#follow(known);
   }
 
-  /**
-   * Records a stamp of the origin without holding its version, since one of its rows was merged. Written like `hold`.
-   */
+  /** Records the timestamp of a row that was merged from a snapshot, without marking its version as held. */
   noteStamp(origin: OriginId, hlc: Hlc): void {
     const known = must(this.#byOrigin.get(origin), "an origin with a merged row");
     if (hlc <= known.hlc) return;
@@ -158,14 +159,14 @@ export class Origins {
     return known === undefined ? FIRST_LINK : known.link;
   }
 
-  /** Records the hash chain at the version just held; undefined if it was read back from rows. Written like `hold`. */
+  /** Records the hash chain's link for the version just applied. Pass undefined if the version arrived without one. */
   setLink(origin: OriginId, link: Link | undefined): void {
     const known = must(this.#byOrigin.get(origin), "an origin that is held");
     known.link = link;
     this.#changed.add(known);
   }
 
-  /** Records that the rows depend on the origin's versions up to `head`. Written like `hold`. */
+  /** Records that the replica is incomplete until it holds the origin's versions up to `head`. */
   dependOn(origin: OriginId, head: number, db: Database): void {
     this.indexOf(origin, db);
     const known = must(this.#byOrigin.get(origin), "an origin just numbered");
@@ -175,12 +176,12 @@ export class Origins {
     this.#follow(known);
   }
 
-  /** Whether all versions are held that the rows depend on. */
+  /** Whether the database holds every version that its rows depend on. */
   get isComplete(): boolean {
     return this.#incomplete.size === 0;
   }
 
-  /** Written like `hold`. */
+  /** Stops waiting for the origin's missing versions, for example because their writer is permanently lost. */
   dropDependency(origin: OriginId): void {
     const known = must(this.#byOrigin.get(origin), "an origin with a dependency");
     known.dependsOn = 0;
@@ -188,7 +189,7 @@ export class Origins {
     this.#follow(known);
   }
 
-  /** By origin, the last version that is held or that the rows depend on. */
+  /** Returns each origin's latest version that the database either holds or depends on. */
   dependencies(): Map<OriginId, number> {
     return new Map([...this.#byOrigin.values()].map((it) => [it.origin, Math.max(it.holding.head, it.dependsOn)]));
   }

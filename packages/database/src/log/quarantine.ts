@@ -1,6 +1,7 @@
 /**
- * Changes that could not be applied, kept with the reason. Their versions count as held and are sent to peers as they
- * came, since a peer's schema may accept them.
+ * Keeps the replicated changes that this database could not apply, each with the reason, such as a violated CHECK. A
+ * quarantined change counts as received, so it is not requested again. It is still forwarded to peers, because their
+ * schema may accept it.
  *
  *   apply fails ─► quarantined ─┬─► retried after a schema change or on request ─► applied
  *                               ├─► later versions overwrite all its rows ─► dropped
@@ -28,7 +29,7 @@ export interface QuarantineCursor {
   readonly version: number;
 }
 
-/** Bytes of a change that are searched for table names, so that a list stays cheap. */
+/** Only this many bytes of each change are searched for table names, so that listing the quarantine stays cheap. */
 const LOOK_BYTES = 16 << 10;
 
 export class Quarantine implements Mirror {
@@ -64,7 +65,7 @@ export class Quarantine implements Mirror {
     this.#bytesOf = db.prepare("SELECT length(body) FROM _patina_quarantine WHERE origin = ? AND version = ?").pluck();
   }
 
-  /** Call it inside the transaction that holds the version. `origin` must have its dense number already. */
+  /** Adds a change. Call it inside the transaction that records the version as held. `origin` is the local index. */
   put(origin: number, { version, hlc, body }: Change, reason: string): void {
     this.drop(origin, version);
     const { count, bytes } = this.#measured();
@@ -97,15 +98,15 @@ export class Quarantine implements Mirror {
   }
 
   /**
-   * The earlier of `before` and the oldest quarantined stamp: tombstones may be forgotten up to there. A quarantined
-   * change counts as held, but must still lose to younger tombstones when it is retried here, or applied by a peer.
+   * Limits the cutoff for purging tombstones to the timestamp of the oldest quarantined change. That change may still
+   * be retried here or applied by a peer, and would bring a deleted row back if the newer tombstone were gone.
    */
   capAtOldest(before: Hlc): Hlc {
     const oldest = this.count === 0 ? before : (this.#oldest.get() as Hlc);
     return oldest < before ? oldest : before;
   }
 
-  /** A rollback may have undone what was counted. */
+  /** Discards the cached size, which a rollback may have made wrong. */
   reload(): void {
     this.#size = undefined;
   }

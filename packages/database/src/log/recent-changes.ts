@@ -1,13 +1,15 @@
 /**
- * The latest changes with their original bytes, so that fan-out and first repairs need not read rows back.
+ * Caches the latest changes in memory with their original bytes. A peer that has just missed a change can then be sent
+ * the original, instead of one that is rebuilt from the rows.
  *
- * All bytes are in one ring buffer. With a buffer for each change, V8 would collect the whole heap for every eight
- * megabytes of them: ten times a second under a flood of writes, for as long as a hundred rows take.
+ * All bytes share one ring buffer. With a separate buffer for each change, V8 would run a full garbage collection for
+ * every eight megabytes. Under a flood of writes, that would happen ten times a second, and each collection would take
+ * as long as writing a hundred rows.
  */
 import { type ApplyOutcome, type Change, changeBytes, must, type OriginId } from "@patina/base";
 
 interface Recent extends Omit<Change, "body"> {
-  /** The place of its body in the ring buffer. */
+  /** The offset of the change's body in the ring buffer. */
   readonly start: number;
   readonly length: number;
 }
@@ -45,7 +47,7 @@ export class RecentChanges {
     this.#order.push(recent);
   }
 
-  /** Frees `room` bytes and returns their place. The oldest changes lie right after the latest, and are dropped. */
+  /** Reserves `room` bytes and returns their offset. The oldest changes are evicted if they are in the way. */
   #makeRoom(room: number): number {
     while (this.#next + room > this.#bytes.length && this.#bytes.length < this.#bytesMax) this.#grow();
     if (this.#next + room > this.#bytes.length) {
@@ -79,8 +81,8 @@ export class RecentChanges {
   }
 
   /**
-   * Adds changes that were new and were applied. A version that was held already may have arrived again with other
-   * bytes, read back from a peer's rows, and those were never checked.
+   * Caches those of the `fresh` changes that were applied. Do not pass versions that were already held: a duplicate may
+   * have different bytes, rebuilt from a peer's rows, and those bytes were never validated.
    */
   addApplied(fresh: readonly Change[], { quarantined }: ApplyOutcome): void {
     const refused = new Set(quarantined.map(({ change }) => change));

@@ -1,11 +1,10 @@
 /**
- * Reads all rows in pieces, for a member so far behind that the rows are smaller than the changes it missed. No
- * transaction stays open between two pieces. Rows change meanwhile, but only to greater stamps. So a member that merges
- * all pieces has, for every version held when the reading began, its rows or the rows that have overwritten them.
+ * Reads all rows of the database in pieces, for a peer that is so far behind that copying the rows is cheaper than
+ * fetching each missed change. No transaction stays open between pieces, so rows can change during the transfer. This
+ * is safe because a row's timestamp only increases: the peer gets each row as it was at the start, or in a newer state.
  *
- * That needs this order: rows of known tables, rows of unknown tables, then tombstones. A row that is deleted while the
- * tables are read has a tombstone by the time that tombstones are read. If the schema changes, the reading starts
- * again.
+ * Rows of known tables are read first, then rows of unknown tables, and tombstones last, so that a row which is deleted
+ * during the transfer is still sent as a tombstone. If the schema changes, reading starts again from the beginning.
  *
  *   cursor := schema u32, phase u8, table text, key bytes
  */
@@ -53,7 +52,7 @@ interface Cursor {
 
 interface Read {
   readonly row: RowChange;
-  /** Undefined for a row written around the engine: it is not sent, but the reading goes on after it. */
+  /** Undefined for a row that was inserted directly into the SQLite file. Such a row is skipped. */
   readonly clock: Clock | undefined;
 }
 
@@ -72,7 +71,7 @@ export class SnapshotReader {
     this.#schema = hash32(parts.schemaSql);
   }
 
-  /** About `bytesMax` of rows, from a cursor or from the beginning. */
+  /** Reads about `bytesMax` bytes of rows, starting after the cursor or at the beginning. */
   piece(after: Uint8Array | undefined, bytesMax: number): SnapshotPiece {
     let cursor = after === undefined ? START : this.#decode(after);
     const groups = new Map<string, { origin: OriginId; index: number; version: number; rows: RowChange[] }>();
@@ -88,7 +87,8 @@ export class SnapshotReader {
         groups.set(id, group);
         bytes += row.key.length + (row.state?.length ?? 0) + row.table.length;
         if (bytes < bytesMax) continue;
-        next = { phase: cursor.phase, table: row.table, key: row.key }; // Stops at once, since a single row may have a megabyte.
+        // The size is checked after every row, because a single row can be a megabyte long.
+        next = { phase: cursor.phase, table: row.table, key: row.key };
         break;
       }
       cursor = next ?? this.#afterTable(cursor);
@@ -115,14 +115,10 @@ export class SnapshotReader {
   *#read(cursor: Cursor): Generator<Read, void, void> {
     const { rows, marks, db } = this.#parts;
     const table = rows.get(cursor.table)?.table;
-    const read =
-      cursor.phase === TABLES
-        ? table === undefined
-          ? []
-          : this.#knownRows(table, cursor.key)
-        : cursor.phase === UNKNOWN_ROWS
-          ? this.#unknownRows(cursor)
-          : this.#tombstones(cursor);
+    let read: Iterable<Read>;
+    if (cursor.phase === TABLES) read = table === undefined ? [] : this.#knownRows(table, cursor.key);
+    else if (cursor.phase === UNKNOWN_ROWS) read = this.#unknownRows(cursor);
+    else read = this.#tombstones(cursor);
     for (const { row, clock } of read) {
       const mark = marks.read(db, row.table, row.key, row.epoch);
       yield { row: mark === undefined ? row : { ...row, ...mark }, clock };
@@ -159,6 +155,7 @@ export class SnapshotReader {
     }
   }
 
+  /** Reads unknown rows or tombstones. Their queries differ only in the final column, which is returned as `last`. */
   *#engineRows(select: string, table: string, key: Uint8Array) {
     const sql = `${select} WHERE (tbl, key) > (?, ?) ORDER BY tbl, key`;
     for (const [tbl, keyBytes, epoch, hlc, origin, version, last] of this.#each(sql, [table, key])) {
@@ -184,7 +181,7 @@ export class SnapshotReader {
     return new ByteWriter().u32(this.#schema).u8(phase).text(table).bytes(key).done();
   }
 
-  /** A cursor that cannot be decoded is another release's, so the reading starts again, as with another schema. */
+  /** Returns the start position if the cursor belongs to another schema, or has another release's format. */
   #decode(bytes: Uint8Array): Cursor {
     try {
       const reader = new ByteReader(bytes);

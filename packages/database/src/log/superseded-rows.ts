@@ -1,6 +1,7 @@
 /**
- * Removes rows from a quarantined change that later writes or deletions have superseded. Such rows would change nothing
- * if the change could be applied here, and would bring deleted rows back at a peer that never received the deletion.
+ * Removes the rows of a quarantined change that later writes or deletions have superseded. A quarantined change is one
+ * that this database could not apply, but still forwards to peers. Its superseded rows would have no effect here, and
+ * would bring deleted rows back at a peer that never received the deletion.
  */
 import { type Change, compareStamps, MalformedError } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -30,7 +31,7 @@ export class SupersededRows {
   /** The change without superseded rows; undefined if none is left. Unreadable bytes are returned as they are. */
   removeFrom(change: Change): Change | undefined {
     const rows = this.#rowsOf(change);
-    // A snapshot may have brought some of the change's own rows. Their stamps are equal, and they stay.
+    // A snapshot may already have brought some of the change's own rows. Those compare as equal, and are kept.
     const left = rows?.filter((row) => this.#compare(change, row) >= 0);
     if (left === undefined || left.length === rows?.length) return change;
     const { origin, version, hlc } = change;

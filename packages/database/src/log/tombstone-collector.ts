@@ -1,13 +1,15 @@
 /**
- * Forgets tombstones that no member needs any more, a slice at a time. A tombstone may go if its version is stable,
- * which means that every member holds it. Old ones always go; if too many are kept, younger ones go too, the oldest
- * first.
+ * Purges tombstones, the records of deleted rows, in small batches during the database's maintenance. A tombstone may
+ * be purged once its version is stable, which means that every member has it. Old tombstones are then always purged,
+ * and newer ones too if there are too many, oldest first.
  *
- *   kept     an app's high-water mark, one row for each app, since its summary must never seem older than it was
- *   kept     by origin, the latest version with a forgotten deletion: an older copy has to merge all rows
- *   kept     tombstones of rows that came without their version: holdings cannot tell that such a row was seen
- *   kept     tombstones of rows that changed their owner: if only some members forgot one, the row would return in epoch 0 there
- *            and lose to the tombstones of the others
+ * The following are kept:
+ * - The latest purged timestamp of each app, so that the app's entry in the global index never seems to become older.
+ * - The latest purged version of each origin, which tells a replica that lacks this version to merge all rows.
+ * - The tombstones of rows that arrived in a merge without their version, because the version vector does not show that
+ *   such a row was ever received.
+ * - The tombstones of rows that have changed their owner. A member without the tombstone would recreate the row in
+ *   epoch 0 (no change of owner yet), and that write would lose to the other members' tombstones.
  */
 import { coversHeads, greatestHeads, type Heads, type Hlc, type OriginId } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -17,12 +19,14 @@ import { rowId } from "../rows/row-codec.js";
 import { dropMark } from "../rows/ownership-marks.js";
 import { dropTombstone } from "../rows/tombstones.js";
 
-/** The result of a pass: tombstones kept, how many of them no member needs, and the oldest stamp among those. */
+/** Counts the tombstones that one pass has kept. */
 interface Kept {
   count: number;
-  /** Not in `count`. */
+  /** Tombstones that are never purged. They are not included in `count`. */
   forEver: number;
+  /** Tombstones that no member needs, and that were kept only because there was room. */
   unneeded: number;
+  /** The oldest timestamp among the unneeded tombstones. */
   oldest: Hlc;
 }
 
@@ -30,25 +34,31 @@ const noneKept = (): Kept => ({ count: 0, forEver: 0, unneeded: 0, oldest: 1n <<
 
 /** Key in `_patina_meta`: see `TombstoneCollector.horizon`. */
 const HORIZON = "horizon";
-/** The first release forgot deletions without recording their stamps. None can be later than the latest stamp seen. */
+/**
+ * Fills in the horizon for a file from the first release, which purged tombstones without recording their timestamps.
+ * None of them can be later than the latest timestamp that the database has seen.
+ */
 const UNNOTED = `
   INSERT INTO _patina_meta SELECT '${HORIZON}', coalesce(max(hlc), 0) FROM _patina_origins
   WHERE EXISTS (SELECT 1 FROM _patina_collected) AND NOT EXISTS (SELECT 1 FROM _patina_meta WHERE key = '${HORIZON}')
   HAVING count(*) > 0`;
 
-/** Key in `_patina_meta`: see `Forgetting.settled`. */
+/** Key in `_patina_meta`: see `TombstoneCollector.settled`. */
 const SETTLED = "settled";
-/** Earlier releases forgot deletions without recording the versions that they held then. They hold no fewer now. */
+/**
+ * Fills in the settled versions for a file from a release that did not record them. It uses the versions that the
+ * database holds now, which include all that it held when it purged.
+ */
 const UNSETTLED = `
   INSERT OR REPLACE INTO _patina_meta SELECT '${SETTLED}', json_group_object(origin, head) FROM _patina_origins
   HAVING count(*) > 0`;
 const FORGOTTEN =
   "SELECT known.origin, gone.version FROM _patina_collected AS gone JOIN _patina_origins AS known ON known.idx = gone.origin";
 
-/** The state of the copy when a pass begins. */
+/** The versions that the replica holds when a pass begins. */
 export interface Held {
   readonly heads: Heads;
-  /** By `rowId`, the rows that came without their version. */
+  /** The `rowId`s of the rows that arrived in a merge and whose version is not held yet. */
   readonly unheld: ReadonlySet<string>;
 }
 
@@ -59,27 +69,27 @@ export class TombstoneCollector {
   readonly #next: PreparedStatement;
   readonly #noteCollected: PreparedStatement;
   readonly #beyond: PreparedStatement;
-  /** The version up to which each origin is stable, by its dense number. */
+  /** The latest stable version of each origin, keyed by the origin's local index. */
   #stable: ReadonlyMap<number, number> = new Map();
   #held: Held = { heads: new Map(), unheld: new Set() };
-  /** Tombstones before `#before` may go. Those up to `#beforeIfMany` may go only if too many are kept. */
+  /** Tombstones older than `#before` are purged. Those older than `#beforeIfMany` are purged if there are too many. */
   #before: Hlc = 0n;
   #beforeIfMany: Hlc = 0n;
   readonly #keptMax: number;
-  /** How long before `#beforeIfMany` a tombstone may be and still stay; undefined: there is room for all. */
+  /** How much older than `#beforeIfMany` a tombstone may be without being purged. Undefined if all tombstones fit. */
   #room: Hlc | undefined;
   /** What the current pass has kept so far. */
   #kept = noneKept();
-  /** As the last pass has counted them. */
+  /** The number of tombstones that are never purged, as counted by the last pass. */
   #keptForEver = 0;
   /** Where the current pass continues; undefined between passes. */
   #after: readonly [tbl: string, key: Uint8Array] | undefined;
-  /** The latest stamp that the current sweep has dropped. */
+  /** The latest timestamp among the tombstones that the current batch has purged. */
   #dropped: Hlc = 0n;
-  /** Grows whenever more may have been forgotten. */
+  /** Increases whenever more may have been purged, so that callers can invalidate their caches. */
   revision = 0;
 
-  /** Beyond `keptMax` tombstones, the oldest go if they may. */
+  /** `keptMax` is the number of tombstones above which the oldest unneeded ones are purged early. */
   constructor(db: Database, keptMax: number) {
     this.#db = db;
     this.#keptMax = keptMax;
@@ -106,19 +116,19 @@ export class TombstoneCollector {
     return this.#after !== undefined && this.#stable.size > 0;
   }
 
-  /** Whether more than half of the tombstones that may be kept are there. */
+  /** Whether there are more than `keptMax / 2` tombstones, not counting those that are never purged. */
   get isHalfFull(): boolean {
     return this.#beyond.get(this.#keptForEver + Math.floor(this.#keptMax / 2)) !== undefined;
   }
 
-  /** The pass continues at the next `begin`. */
+  /** Suspends the current pass until the next call of `begin`. */
   pause(): void {
     this.#stable = new Map();
   }
 
   /**
-   * Begins a pass, unless one is running. Tombstones of `stable` versions go if they are stamped before `before`; if
-   * too many are kept, those before `beforeIfMany` may go too.
+   * Starts a pass, or updates the limits of the running pass. Tombstones of `stable` versions are purged if they are
+   * older than `before`, or older than `beforeIfMany` when there are too many.
    */
   begin(stable: ReadonlyMap<number, number>, before: Hlc, beforeIfMany: Hlc, held: Held): void {
     this.#held = held;
@@ -128,7 +138,7 @@ export class TombstoneCollector {
     this.#after ??= ["", new Uint8Array()];
   }
 
-  /** Checks up to `rowsMax` tombstones and drops those that may go. Call it inside a transaction of its connection. */
+  /** Checks up to `rowsMax` tombstones, and purges those that qualify. Call it inside a transaction. */
   sweep(rowsMax: number): void {
     if (this.#after === undefined) return;
     const rows = this.#next.all(...this.#after, rowsMax) as Row[];
@@ -148,14 +158,14 @@ export class TombstoneCollector {
     return hlc < this.#before || (this.#room !== undefined && hlc < this.#beforeIfMany - this.#room);
   }
 
-  /** Whether no member needs it. It may stay for copies that start from a checkpoint. */
+  /** Whether no member needs the tombstone. It may still be kept for replicas that start from a checkpoint. */
   #isUnneeded([tbl, key, hlc, origin, version, , hasCut]: Row): boolean {
     if (hasCut !== 0n || hlc >= this.#beforeIfMany) return false;
     if (this.#held.unheld.size > 0 && this.#held.unheld.has(rowId(tbl, key))) return false;
     return Number(version) <= (this.#stable.get(Number(origin)) ?? 0);
   }
 
-  /** Tombstones that stay for ever take no room, or they would soon leave none for the others. */
+  /** Counts a kept tombstone. Permanent ones do not count towards the limit, or they would crowd out all others. */
   #keep([, , hlc, , , , hasCut]: Row, isUnneeded: boolean): void {
     if (hasCut !== 0n) return void this.#kept.forEver++;
     this.#kept.count++;
@@ -164,7 +174,7 @@ export class TombstoneCollector {
     if (hlc < this.#kept.oldest) this.#kept.oldest = hlc;
   }
 
-  /** Estimates from the last pass how far back tombstones fit into the limit, as if deletions came evenly. */
+  /** Estimates from the last pass how long tombstones can be kept within the limit, assuming a steady deletion rate. */
   #makeRoom(): void {
     const { count, unneeded, oldest, forEver } = this.#kept;
     this.#keptForEver = forEver;
@@ -173,23 +183,23 @@ export class TombstoneCollector {
     this.#room = unneeded <= left ? undefined : ((this.#beforeIfMany - oldest) * BigInt(left)) / BigInt(unneeded);
   }
 
-  /** Records that a deletion of this version is forgotten. Call it inside a transaction. */
+  /** Records that a tombstone of this version has been purged. Call it inside a transaction. */
   note(origin: number | bigint, version: number | bigint): void {
     this.revision++;
     this.#noteCollected.run(origin, version);
   }
 
-  /** The latest stamp of any forgotten deletion. */
+  /** The latest timestamp of any purged tombstone. */
   get horizon(): Hlc {
     return horizonOf(this.#db);
   }
 
-  /** See `Forgetting.settled`. */
+  /** Returns the versions that the replica held in full when it purged tombstones. */
   settled(): Heads {
     return new Map(Object.entries(JSON.parse(readMeta(this.#db, SETTLED) ?? "{}") as Record<OriginId, number>));
   }
 
-  /** Records the stamp of a forgotten deletion, and the versions held then. Call it inside a transaction. */
+  /** Advances the horizon and the settled versions after a purge. Call it inside a transaction. */
   raise(horizon: Hlc, settled: Heads): void {
     this.revision++;
     const before = this.settled();

@@ -1,4 +1,11 @@
-/** The store's part in a merge with all rows of a peer. `MergesPort` in the agent package describes each method. */
+/**
+ * Implements the database's side of a full merge, in which a replica reads all rows of a peer. The replication code
+ * calls it through `MergesPort`.
+ *
+ * If the peer has purged tombstones that this replica never received, the deleted rows are found by mark and sweep. The
+ * replica remembers every row that the peer sends. It then removes each local row that the peer once had, but did not
+ * send.
+ */
 import {
   type Change,
   type ChangedRow,
@@ -21,7 +28,7 @@ export class Merges {
   readonly #collector: TombstoneCollector;
   readonly #onRemoved: (rows: readonly ChangedRow[]) => void;
   #marks = new RowMarks();
-  /** Versions with bytes that could not be read. Nothing is known of their rows, so none is removed. */
+  /** The versions whose changes could not be decoded. Their rows are unknown, so the sweep removes none of them. */
   readonly #unread = new Set<string>();
   #sweep: RowSweep | undefined;
 
@@ -31,6 +38,7 @@ export class Merges {
     this.#onRemoved = onRemoved;
   }
 
+  /** Checks that the disk has lost no rows. A peer that merged this replica would treat a lost row as deleted. */
   hasAllRows(): boolean {
     const { plain, guard, digest } = this.#context;
     return guard.read(() => storedHashesAddUp(plain, digest));
@@ -42,6 +50,7 @@ export class Merges {
     this.#sweep = undefined;
   }
 
+  /** Remembers that the peer has the rows in these changes. */
   mark(changes: readonly Change[]): void {
     for (const { origin, version, body, hlc } of changes) {
       try {
@@ -54,6 +63,10 @@ export class Merges {
     }
   }
 
+  /**
+   * Checks the next `rowsMax` local rows. A row is removed if the peer did not send it, although the row's version is
+   * among `versions` and its timestamp is not above `horizon`, the peer's latest purged tombstone.
+   */
   sweep(
     versions: ReadonlyMap<OriginId, Ranges>,
     horizon: Hlc,
@@ -70,6 +83,7 @@ export class Merges {
     return { rows, isDone: this.#sweep.isDone };
   }
 
+  /** Ends the merge in one transaction: records the peer's versions as held, and adopts its record of purges. */
   finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: Forgetting | undefined): void {
     const { origins, plain, clock } = this.#context;
     this.#write("NORMAL", () => {
@@ -80,21 +94,28 @@ export class Merges {
       this.#collector.raise(forgetting.horizon, forgetting.settled);
       for (const [origin, versions] of held) this.#releaseQuarantined(origin, versions);
     });
-    clock.observe(forgetting?.horizon ?? 0n); // A row that is created again must be later than its deletion.
+    clock.observe(forgetting?.horizon ?? 0n); // A recreated row must get a later timestamp than its deletion.
   }
 
+  /**
+   * Stops waiting for versions of permanently lost origins. Returns whether rows remain whose versions are not held.
+   */
   giveUp(lost: readonly OriginId[]): boolean {
     const { origins, engine } = this.#context;
     this.#write("FULL", () => {
       for (const origin of lost) {
-        this.#hold(origin, origins.holding(origin).gaps); // Versions after a gap could never be passed on.
+        // The gaps are closed, because the versions after a gap could otherwise never be forwarded to peers.
+        this.#hold(origin, origins.holding(origin).gaps);
         origins.dropDependency(origin);
       }
     });
     return engine.log.unheld().length > 0;
   }
 
-  /** The merge has brought all that is left of these versions. A retry could only bring deleted rows back. */
+  /**
+   * Discards the quarantined changes of merged versions. The merge has brought all their surviving rows, so a retry
+   * could only bring deleted rows back.
+   */
   #releaseQuarantined(origin: OriginId, merged: Ranges): void {
     const { quarantine } = this.#context;
     for (const [low, high] of quarantine.versions(origin).intersect(merged).spans) {

@@ -1,6 +1,9 @@
 /**
- * The rows that a peer has sent, as sorted 53-bit hashes: 8 MB for a million rows. Two equal hashes keep a deleted row, and
- * never remove a live one. Among a million rows, that happens to one deleted row in nine billion.
+ * A compact set of the rows that a peer has sent during a full merge. Afterwards, the merge uses the set to find local
+ * rows that the peer has deleted.
+ *
+ * Rows are stored as sorted 53-bit hashes, which takes 8 MB for a million rows. A hash collision can make the merge
+ * keep a deleted row, but never remove a live one. With a million rows, this affects one deleted row in nine billion.
  */
 import { hash32, type OriginId } from "@patina/base";
 
@@ -10,7 +13,7 @@ export class RowMarks {
   #hashes = new Float64Array(FIRST_SIZE);
   #count = 0;
   #isSorted = true;
-  /** The hashes of the few names of tables and origins. */
+  /** Caches the hashes of table names and origin ids, of which there are few. */
   readonly #names = new Map<string, number>();
 
   add(table: string, key: Uint8Array, origin: OriginId, version: number): void {

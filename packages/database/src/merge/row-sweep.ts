@@ -1,4 +1,8 @@
-/** Walks over all live rows in slices, and removes those that a peer has deleted and forgotten. They leave no tombstone. */
+/**
+ * Scans all live rows in batches, and removes those that the caller identifies as deleted. This is the last step of a
+ * full merge with a peer that has deleted rows and already purged their tombstones (see `merges.ts`). The removed rows
+ * leave no tombstones here either.
+ */
 import type { ChangedRow, SqlValue } from "@patina/base";
 import type { Engine, StoreContext } from "../engine.js";
 import { keepIfOwn } from "../rows/kept-rows.js";
@@ -15,10 +19,10 @@ export interface LiveRow {
 }
 
 export class RowSweep {
-  /** A schema change moves rows between tables, so a sweep belongs to one engine. */
+  /** The engine for which the sweep was started. A schema change moves rows between tables, and needs a new sweep. */
   readonly engine: Engine;
   readonly #context: StoreContext;
-  /** The tables that are left. Undefined stands for the rows of unknown tables. */
+  /** The tables that remain to be scanned. Undefined stands for the rows of unknown tables. */
   readonly #left: (string | undefined)[];
   #after: readonly SqlValue[] = [];
 
@@ -32,7 +36,9 @@ export class RowSweep {
     return this.#left.length === 0;
   }
 
-  /** Returns the removed rows of known tables. If it throws, the next call looks at the same rows. */
+  /**
+   * Processes one batch, and returns the removed rows of known tables. If it throws, the next call repeats the batch.
+   */
   next(rowsMax: number, isDeleted: (row: LiveRow) => boolean): ChangedRow[] {
     if (this.isDone) return [];
     const { plain, guard } = this.#context;
@@ -83,7 +89,7 @@ export class RowSweep {
     const stored = rows.read(key, keyBytes);
     keepIfOwn(plain, owners.self.worker, { rows, key, keyBytes, stored });
     const appBefore = rows.appOf(key, stored?.values);
-    // The deletion's own stamp is forgotten. It was later than the row's.
+    // The deletion's timestamp was purged with its tombstone, but it must have been later than the row's.
     rows.noteAppLeft(appBefore, undefined, clock.hlc + 1n);
     rows.delete(key);
     rows.clearUnknown(keyBytes);

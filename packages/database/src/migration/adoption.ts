@@ -1,10 +1,11 @@
 /**
- * Adopts the cluster's schema, if this file can take it. SQLite may refuse what the engine's rules accept, sometimes
- * only because of existing rows: a CHECK fails, or a generated column cannot be added. So a schema is tried out before
- * it is applied. A member whose rows violate a schema that arrived keeps its own schema and reports the problem.
+ * Decides which schema a database uses, and migrates the file to it. Normally this is the latest schema that was
+ * applied to the cluster. SQLite can reject a valid schema because of existing rows, for example when a new CHECK
+ * fails, which is why schemas are tried out before they are applied. If this member's rows still violate a replicated
+ * schema, the member keeps its previous schema and reports the problem.
  *
- * Only a new database depends on the agent's schema files. Any other opens with its own schema if it cannot take them, because a
- * restore may have supplied it, and no command can correct an agent that does not start.
+ * Only a new database depends on the agent's schema files. An existing database, which may come from a restore, opens
+ * with its own schema if the files do not fit, because no command could repair an agent that fails to start.
  */
 import { AppError, messageOf } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -40,12 +41,12 @@ export class Adoption {
     return this.#problem;
   }
 
-  /** Schema files that only add to the database's schema, but that its rows did not allow when it was opened. */
+  /** Set if the schema files extend the database's schema, but existing rows violated them when it was opened. */
   get refusedFiles(): RefusedFiles | undefined {
     return this.#refusedFiles;
   }
 
-  /** The users' tables that have rows or values for which the schema has no place. */
+  /** Returns the user tables that have rows or column values which the current schema cannot hold. */
   unplacedTables(): string[] {
     const { rows, columns } = this.#unknownData;
     const tables = new Set([...rows.tables(), ...columns.tables()]);
@@ -84,13 +85,16 @@ export class Adoption {
     }
   }
 
-  /** Like `open`, after a new version has arrived in an open store. Make the engine anew afterwards. */
+  /** Adopts a schema version that arrives while the database is open. The caller must rebuild the engine afterwards. */
   adopt(sql: string, current: Schema): Schema {
     forgetTemporary(this.#db); // A renamed column would break the engine's triggers.
     return this.#take(() => (sql === current.sql ? current : parseSchema(sql)), current);
   }
 
-  /** `read` may throw: another release's schema may be one that this release cannot read. */
+  /**
+   * Migrates to the schema that `read` returns, or records the problem and returns `otherwise`. `read` itself may
+   * throw, because this release may be unable to parse a schema from another release.
+   */
   #take(read: () => Schema, otherwise: Schema | undefined): Schema {
     try {
       const wanted = read();
@@ -105,7 +109,7 @@ export class Adoption {
   }
 }
 
-/** `store-busy` if a retry may help, otherwise `schema-invalid`. */
+/** Converts the error of a failed migration to `store-busy` if a retry may help, and otherwise to `schema-invalid`. */
 export function refusalOf(thrown: unknown): AppError {
   const error = transactionError(thrown);
   if (thrown instanceof AppError || error.code === "store-busy") return error;

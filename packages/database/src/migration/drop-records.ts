@@ -1,17 +1,18 @@
 /**
- * Records of dropped names. A drop is final: members erase data as soon as they learn of it. But the schema version
- * that drops a name may lose to another version applied at the same time, and members that receive only the winner
- * would keep what the others erased. So each dropped name has a row of its own in the schema table, which no version
- * can replace. Each added column has one too, because its name may have been dropped before, perhaps at a member whose
- * versions have not arrived yet.
+ * Adds a separate record to the schema table for each dropped table or column, and for each added column.
  *
- *   version   a hash below zero: of the dropped name, or of one addition
- *   sql       "dropped VERSION NAME" or "added VERSION NAME"
- *   stamp     when that was
+ * Members erase data as soon as they learn of a drop. But the schema version with the drop can lose to another version
+ * that is applied at the same time, and members that received only the winner would keep data that the others have
+ * erased. A record is a row of its own, which no version can replace. Added columns are recorded because the same name
+ * may have been dropped earlier, perhaps at a member whose changes have not arrived yet.
  *
- * Two drops of a name write the same row, and the later stamp wins. Of several additions, the first after the drop
- * counts. A release without records takes such rows for versions before the first, and uses the names that the versions
- * list.
+ *   version     a negative hash of the dropped name, or of one addition
+ *   sql         "dropped VERSION NAME" or "added VERSION NAME"
+ *   timestamp   when the drop or the addition happened
+ *
+ * Two drops of one name write the same row, so the later drop wins. Of several additions, the first after the drop
+ * counts. A release that does not know these records treats them as very old versions, and relies on the dropped names
+ * that each version lists.
  */
 import { AppError, type RowWrite, type Write } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -46,6 +47,7 @@ function recordsOf(db: Database, current: Schema, row: RowWrite): RowWrite[] {
     .split(",")
     .filter((name) => name !== "");
   const listed = [...new Set(given)];
+  // A name is being dropped now if the previous version did not list it, or if the caller lists it a second time.
   const drops = listed.filter((name) => !before.has(name) || given.indexOf(name) < given.lastIndexOf(name));
   // A name is listed twice if its drop has a record. Releases without records read that as one drop.
   const onRecord = listed.filter((name) => before.get(name) === true || drops.includes(name));
@@ -77,7 +79,7 @@ function parseIfReadable(sql: string): Schema | undefined {
   }
 }
 
-/** 52 bits of a hash: a number that every release can read. */
+/** Returns a negative key made from 52 bits of a hash, so that every release can read it as a number. */
 function recordKey(text: string): bigint {
   return -1n - BigInt.asUintN(52, hashOf(Buffer.from(text)));
 }

@@ -1,11 +1,12 @@
 /**
- * Erases dropped data, a slice of rows at a time, after a schema has hidden it everywhere. A row gets a new hash
- * without the dropped column. So members cannot compare digests until all are done, and each reports its own progress.
+ * Erases the data of tables and columns that an operator has removed with `patina schema drop`. It runs in small
+ * batches during the database's maintenance. Erasing a column changes each row's hash, so members cannot compare
+ * digests until they have finished, and each reports its own progress.
  *
- *   hidden ──schema drop──► erasing ──last slice──► erased (the table is gone, or the column is empty in every row)
+ *   hidden ──schema drop──► erasing ──last batch──► erased (the table is gone, or the column is empty in every row)
  *
- * Rows of unknown tables count in the digest too, and are erased after the rows in tables. If a dropped name is in use
- * again, only data stamped before the drop is erased.
+ * Rows that are kept for unknown tables are part of the digest too, and are erased after the regular rows. If a dropped
+ * name is in use again, only data from before the drop is erased.
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -27,9 +28,10 @@ export interface EraserParts {
   readonly origins: Origins;
 }
 
+/** The key in `_patina_meta` under which the finished drops are listed. */
 const ERASED = "erased";
 
-/** Identifies one drop in the list of finished drops. A later drop of the same name is another one. */
+/** Identifies a drop in the list of finished drops. The timestamp distinguishes two drops of the same name. */
 function markOf({ name, before }: Drop): string {
   return `${name}@${before}`;
 }
@@ -39,15 +41,15 @@ function erasedIn(db: Database): string[] {
 }
 
 /**
- * Tables with dropped data that is erased in `later` but not in `earlier`, so the same version of a row differs in the
- * two.
+ * Returns the tables affected by drops that `later` knows and that `earlier` has not finished erasing. In these tables,
+ * the same version of a row can differ between the two databases.
  */
 export function erasedSince(earlier: Database, later: Database): string[] {
   const done = erasedIn(earlier);
   return readDrops(later).names.flatMap((drop) => (done.includes(markOf(drop)) ? [] : splitName(drop.name)[0]));
 }
 
-/** Whether dropped data is still being erased. Until then the rows are in a state that no other member has. */
+/** Whether dropped data is still being erased. Until that is finished, the rows match those of no other member. */
 export function isErasing(db: Database): boolean {
   return erasedSince(db, db).length > 0;
 }
@@ -59,7 +61,7 @@ function isShown(tables: ReadonlyMap<string, TableRows>, name: string): boolean 
   return column === undefined || table.writable.has(column);
 }
 
-/** The engine's own data about rows, useless without them. */
+/** The internal tables with per-row data, which is deleted together with a dropped table's rows. */
 const ROW_DATA = ["_patina_extras", "_patina_marks", "_patina_doubtful"];
 const LEFT =
   "SELECT key FROM _patina_aside WHERE tbl = @table UNION ALL SELECT key FROM _patina_tombstones WHERE tbl = @table";
@@ -71,9 +73,9 @@ export class Eraser {
   /** The schema here still shows a dropped name, because this member could not adopt the schema that hides it. */
   readonly #isHeldUp: boolean;
   #after: Uint8Array | undefined;
-  /** The first drop in `#left` is done with the rows in its table, and goes on with the unknown rows. */
+  /** Set once the first pending drop has finished with the table's regular rows, and has moved on to unknown rows. */
   #isAtUnknownRows = false;
-  /** A table was erased: statements that name it, this object's too, must be made anew. */
+  /** Set after a table was dropped. The caller must then rebuild all prepared statements, and this object too. */
   hasErasedTable = false;
 
   constructor(parts: EraserParts, drops: Drops) {

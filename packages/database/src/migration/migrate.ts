@@ -1,7 +1,7 @@
 /**
- * Migrates a file to a schema without losing a value. A table or column that the schema no longer has is hidden and
- * keeps its data. If its definition changed, its data moves to the unknown rows or unknown columns, and from there into
- * the new definition as far as it fits.
+ * Changes the tables in a database file to match a new schema, without losing any value. A table or column that the
+ * schema no longer has is hidden, and keeps its data. If a definition has changed, the data is first moved to the side
+ * tables for unknown rows and columns, and then moved back as far as it fits the new definition.
  *
  * Adding a column costs nothing per row, because SQLite stores a default only when the row is written.
  */
@@ -37,7 +37,8 @@ export function migrate(db: Database, schema: Schema, unknownData: UnknownData):
   const before = readMeta(db, "schema");
   const drops = readDrops(db);
   const past = drops.names.map(({ name, before: drop, shownFrom }) => `${name}@${drop}@${shownFrom}`).join(",");
-  // A member of a later release may have sent rows of a missing table. They are moved in below.
+  // A newly created system table always needs the migration below, because a member with a later release may already
+  // have sent rows for it.
   if (missing.length === 0 && before === schema.sql && past === readMeta(db, "past")) return;
   const old = before === undefined ? undefined : parseSchema(before);
   const change = db.transaction(() => {
@@ -90,10 +91,7 @@ function isThere(db: Database, { name }: TableSchema): boolean {
 
 interface TableParts {
   readonly unknownData: UnknownData;
-  /**
-   * The indexes of the new schema. An index keeps its column from being moved out, so it is dropped and created
-   * again.
-   */
+  /** The indexes of the new schema. SQLite cannot drop an indexed column, so these may have to be recreated. */
   readonly indexes: Schema["indexes"];
 }
 
@@ -116,17 +114,18 @@ function migrateTable(
   const wantedOf = ({ name }: Column): Column | undefined => wanted.columns.find((column) => column.name === name);
   const goes = before.columns.filter((column) => wantedOf(column) === undefined && !column.isGenerated);
   const redefined = known.filter((it) => wantedOf(it) !== undefined && !it.isGenerated && !isKept(wantedOf(it), it));
-  // Generated columns store nothing, and prevent changes of the columns that they are computed from. So they are
-  // created again.
+  // SQLite cannot drop a column from which a generated column is computed. Virtual generated columns store nothing, so
+  // they are dropped and recreated whenever another column is redefined.
   const stays = known.filter((it) => isKept(wantedOf(it), it) && !(isVirtual(it) && redefined.length > 0));
   const generated = before.columns.filter((it) => it.isGenerated && !stays.includes(it));
-  // Columns leave before others are renamed, while all have the names that they are known by.
+  // Columns are dropped before any are renamed, while the names in `before` are still valid.
   if ([...redefined, ...generated].some((it) => wantedOf(it) !== undefined)) {
     for (const { name, table } of indexes)
       if (table === wanted.name) db.exec(`DROP INDEX IF EXISTS ${quoteName(name)}`);
   }
   for (const { name } of generated.toReversed()) alter(db, wanted, `DROP COLUMN ${quoteName(name)}`);
-  // A hidden column with a CHECK would still check the writes of members that no longer have the column.
+  // A removed column with a CHECK is moved out of the table. If it were only hidden, its CHECK could still reject the
+  // writes of members that no longer have the column.
   const movedOut = [...redefined, ...goes.filter(hasCheck)];
   moveColumnsOut(db, tableOf(before, hidden), movedOut, unknownData);
   for (const column of wanted.columns) {
@@ -147,7 +146,9 @@ function moveColumnsOut(db: Database, table: Table, columns: readonly Column[], 
   }
 }
 
-/** A column that was moved out is no longer in the table, so it needs no new name. */
+/**
+ * Hides a column by renaming it. A column with a CHECK has already been moved out, so it is only recorded as hidden.
+ */
 function hideColumn(db: Database, table: TableSchema, column: Column): void {
   const { name, definition } = column;
   const isAside = hasCheck(column);
@@ -191,7 +192,10 @@ function renaming(from: string, to: string): string {
   return `RENAME COLUMN ${quoteName(from)} TO ${quoteName(to)}`;
 }
 
-/** Creates the table in its final form, because SQLite reads the whole schema again after each ALTER TABLE. */
+/**
+ * Creates the table behind a user's view, with the timestamp and hash columns spliced into the user's CREATE TABLE.
+ * Adding those columns afterwards would be slow, because SQLite rereads the whole schema after each ALTER TABLE.
+ */
 function createTable(db: Database, { name, createSql: sql }: TableSchema): void {
   const rows = quoteName(rowsTable(name));
   const all = tokenize(sql);
@@ -214,7 +218,7 @@ function createView(db: Database, table: TableSchema): void {
   db.exec(`CREATE VIEW ${quoteName(table.name)} AS SELECT ${columns} FROM ${quoteName(rowsTable(table.name))}`);
 }
 
-/** CREATE INDEX … ON machines … WHERE machines.state … → ON "_patina_rows_machines" …, wherever the table is named. */
+/** Rewrites a user's CREATE INDEX for the underlying table, replacing `machines` with `_patina_rows_machines`, say. */
 function indexOnRows(sql: string, table: string): string {
   const tokens = tokenize(sql);
   const on = tokens.findIndex((token) => token.depth === 0 && isWord(token, "ON"));

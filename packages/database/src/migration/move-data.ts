@@ -1,7 +1,8 @@
 /**
- * Moves data between the tables and `_patina_aside` (rows of unknown tables) or `_patina_extras` (values of unknown columns).
- * Data moves out if the definition of its table or column was replaced, and in if a schema brings a place for it. A row
- * keeps its state, hash and clock.
+ * Moves data between the regular tables and two side tables during a schema migration. `_patina_aside` holds the rows
+ * of unknown tables, and `_patina_extras` holds the values of unknown columns. Data moves out to the side tables when
+ * its table or column is redefined, and moves in when a schema provides a place for it. A row's content, hash and
+ * timestamp stay the same, so peers notice no difference.
  */
 import { type Hlc, must, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -71,7 +72,7 @@ function moveRowsOut(db: Database, rows: TableRows, before: Hlc, { rows: unknown
   for (const key of keysBefore(db, table, before)) {
     const keyBytes = encodeKey(key);
     const { values, clock, unknownColumns } = must(rows.read(key, keyBytes), "a row just found");
-    if (clock === undefined) continue; // A row written around the engine, which a scrub will find.
+    if (clock === undefined) continue; // The row was inserted directly into the file. A scrub will report it.
     rows.delete(key);
     rows.clearUnknown(keyBytes);
     unknownRows.put(db, table.name, keyBytes, { clock, state: encodeState(table, values, unknownColumns) });
@@ -101,7 +102,7 @@ function moveValuesOut(
   }
 }
 
-/** Keys of rows that are stamped before `hlc`. With a column, only rows whose value is not the default. */
+/** Returns the keys of rows older than `hlc`. If a column is given, rows that have its default value are skipped. */
 function keysBefore(db: Database, table: Table, hlc: Hlc, column?: ValueColumn): SqlValue[][] {
   const key = table.key.map(quoteName).join(", ");
   const old = `SELECT ${key} FROM ${quoteName(table.rowsTable)} WHERE ${CLOCK_COLUMNS[1]} < ?`;
@@ -111,7 +112,7 @@ function keysBefore(db: Database, table: Table, hlc: Hlc, column?: ValueColumn):
   return written.raw().safeIntegers(true).all(hlc, value, value) as SqlValue[][];
 }
 
-/** Moves in the rows and values that these tables can take. Dropped data and data that does not fit stay out. */
+/** Moves in the rows and values that fit these tables. The rest, and all dropped data, stays in the side tables. */
 export function moveDataIn(
   db: Database,
   tables: ReadonlyMap<string, TableRows>,
@@ -156,7 +157,7 @@ function moveRowsIn(db: Database, rows: TableRows, unknownRows: UnknownRows, dro
   }
 }
 
-/** The statements for one column of one row. They are prepared once, since every row may have a value to move. */
+/** The statements that read and write one column by key. They are prepared once, since every row may need them. */
 interface Cells {
   readonly defaultValue: SqlValue;
   readonly read: PreparedStatement;
@@ -177,8 +178,9 @@ function cellsOf(db: Database, table: Table, { column, defaultValue }: ValueColu
 }
 
 /**
- * False if the column is missing or would change the value. A value that equals the default stays out too, since a row's state
- * omits defaults in columns.
+ * Writes a value to its column. Returns false if the column is missing, or would reject or convert the value. A value
+ * that equals the column's default is not moved either: defaults are omitted when a row is encoded, so moving the value
+ * would change the row's hash.
  */
 function moveValueIn(db: Database, cells: Cells | undefined, key: readonly SqlValue[], value: SqlValue): boolean {
   if (cells === undefined || isSameValue(value, cells.defaultValue)) return false;

@@ -1,4 +1,8 @@
-/** The cluster's schema for callers of the store: its versions, and the writes that change it. */
+/**
+ * The schema operations that a database offers as `ReplicatedDatabase.schemas`. Callers can read the current schema and
+ * its history, and find out whether this member has adopted the latest version. Schema versions are replicated rows, so
+ * `plan` and `drop` change nothing themselves, but return a write for the caller to commit.
+ */
 import type { AppError, NodeId, RowWrite, Write } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { Adoption, RefusedFiles } from "./adoption.js";
@@ -14,7 +18,7 @@ export interface SchemasParts {
   /** This node, recorded as the author of the versions that it applies. */
   readonly author: NodeId;
   readonly adoption: Adoption;
-  /** The store's context: a schema change replaces its engine. */
+  /** The engine is read through the context, because a schema change replaces it. */
   readonly context: { readonly engine: { readonly schema: Schema; readonly eraser: Pick<Eraser, "isDue"> } };
 }
 
@@ -34,12 +38,12 @@ export class Schemas {
     return this.#parts.adoption.problem;
   }
 
-  /** Schema files that only add to the database's schema, but that its rows did not allow when it was opened. */
+  /** Set if the schema files extend the database's schema, but existing rows violated them when it was opened. */
   get refusedFiles(): RefusedFiles | undefined {
     return this.#parts.adoption.refusedFiles;
   }
 
-  /** The users' tables that have rows or values for which the schema has no place. */
+  /** Returns the user tables that have rows or column values which the current schema cannot hold. */
   unplacedTables(): string[] {
     return this.#parts.adoption.unplacedTables();
   }
@@ -60,7 +64,7 @@ export class Schemas {
     return this.#schema.sql;
   }
 
-  /** What applying this schema would change. Throws like `planChange`, which an agent calls in a reader process instead. */
+  /** Plans a schema change in this thread. A running agent calls `planChange` in a reader process instead. */
   plan(sql: string, ignored: readonly string[] = []): PlannedSchema {
     return planChange(this.#parts.db, { sql, ignored, author: this.#parts.author });
   }

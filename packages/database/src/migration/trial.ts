@@ -1,7 +1,8 @@
 /**
- * Plans a schema change, and tries it on copies of the tables that it touches. The member's file is only read, so this runs in any
- * process, and holds up no write. Tables are tried a few at a time, since each of SQLite's schema statements takes longer the more
- * tables there are.
+ * Plans a schema change, and tries it on temporary copies of the affected tables before it is applied to the cluster.
+ * This catches changes that SQLite rejects only because of existing rows, such as a new CHECK. The real database is
+ * only read, so the trial can run in any process and blocks no writes. Tables are tried in small groups, because
+ * SQLite's schema statements get slower as the number of tables grows.
  */
 import { AppError, messageOf, must, type NodeId, type RowWrite } from "@patina/base";
 import { Database } from "@patina/sqlite";
@@ -41,7 +42,7 @@ export function planChange(db: Database, change: SchemaChange): PlannedSchema {
   return { plan, version: next?.version ?? history[0]?.version ?? 0, write: next && schemaWrite(next) };
 }
 
-/** Why the rows do not allow a schema; undefined if they do. Throws `disk-full` without room for the copies. */
+/** Returns an error if existing rows violate the schema. Throws `disk-full` if there is no room for the copies. */
 export function refusalOfTrial(db: Database, wanted: Schema): AppError | undefined {
   try {
     tryAll(db, parseSchema(readMeta(db, "schema") ?? ""), wanted);
@@ -60,8 +61,9 @@ function tryAll(db: Database, current: Schema, wanted: Schema): void {
 }
 
 /**
- * By each table's name in lower case, whether its trial needs all rows. Only a new expression can fail for one row and not for
- * another. For everything else, SQLite asks only whether there are rows.
+ * Maps the lower-case name of each affected table to whether its trial needs all rows. Only a new expression, such as a
+ * CHECK, can fail for one row and succeed for another. For any other change, one row is enough, because SQLite only
+ * checks whether the table is empty.
  */
 function touchedTables(current: Schema, wanted: Schema): Map<string, boolean> {
   const touched = new Map<string, boolean>();

@@ -1,6 +1,10 @@
 /**
- * Keeps ownership conflicts for reports: this member's own writes that were fenced, and doubtful rows until their next
- * epoch. Beyond `recordsMax` the oldest records go. No decision depends on them.
+ * Records conflicts over row ownership, so that they can be reported to operators. There are two kinds. A fenced write
+ * is a write of this member that lost because another worker had taken the row over. A contested row (`doubtful` in the
+ * API and in SQL) is one that two workers claimed without knowing of each other, and it stays on record until it
+ * changes its owner again or is deleted.
+ *
+ * Only the latest `recordsMax` records of each kind are kept, which is safe because they never decide which write wins.
  */
 import type { DoubtfulRow, FencedWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -35,7 +39,7 @@ type StoredFence = Stored & { readonly origin: string; readonly version: number 
 
 export class ConflictLog {
   readonly #recordsMax: number;
-  /** Whether there may be doubtful rows. There hardly ever are, and then rows need no look-up. */
+  /** Contested rows are very rare. While this is false, writes skip the lookup for them. */
   #mayDoubt: boolean;
 
   constructor(db: Database, recordsMax: number) {
@@ -49,7 +53,7 @@ export class ConflictLog {
     TRIM_FENCED.on(db).run(this.#recordsMax);
   }
 
-  /** False if these two owners' claims to the row in this epoch are on record already. */
+  /** Records a contested row. Returns false if the same two claims in the same epoch were already on record. */
   recordDoubtful(db: Database, key: Uint8Array, { table, epoch, owner, other }: DoubtfulRow): boolean {
     const known = READ_DOUBT.on(db).get(table, key) as StoredDoubt | undefined;
     const pair = [owner ?? null, other ?? null];
@@ -65,7 +69,7 @@ export class ConflictLog {
     return (READ_DOUBT.on(db).get(table, key) as StoredDoubt | undefined)?.epoch === epoch;
   }
 
-  /** Removes the record of a doubtful row, after its next epoch began or the row was deleted. */
+  /** Removes the record of a contested row, after the row has changed its owner or has been deleted. */
   endDoubt(db: Database, table: string, key: Uint8Array): void {
     if (this.#mayDoubt) END_DOUBT.on(db).run(table, key);
   }
@@ -74,7 +78,7 @@ export class ConflictLog {
     return this.#mayDoubt ? Number(db.prepare("SELECT count(*) FROM _patina_doubtful").pluck().get()) : 0;
   }
 
-  /** Oldest first. */
+  /** Lists the contested rows, oldest first. */
   doubtful(db: Database): DoubtfulRow[] {
     const rows = db.prepare("SELECT tbl, key, epoch, owner, other FROM _patina_doubtful ORDER BY seq").all();
     return (rows as StoredDoubt[]).map(({ other, ...row }) => {
@@ -82,7 +86,7 @@ export class ConflictLog {
     });
   }
 
-  /** Oldest first. */
+  /** Lists this member's fenced writes, oldest first. */
   fenced(db: Database): FencedWrite[] {
     const sql = "SELECT tbl, key, origin, version, owner, epoch FROM _patina_fenced ORDER BY seq";
     return (db.prepare(sql).all() as StoredFence[]).map(({ origin, version, ...row }) => {

@@ -1,13 +1,16 @@
 /**
- * Row ownership: which local writes are allowed, and what is recorded when a row changes its owner.
+ * Enforces row ownership for local writes, and records changes of owner and conflicts between owners. In a table with
+ * an owner column, only the worker named there may write a row:
  *
  *   the row belongs to             worker w may
  *   w                              change it, delete it, name another owner (a hand-over) or none (a release)
  *   no worker, or does not exist   change it, take it, create it for itself or without an owner
  *   another worker                 only claim it: w takes it over
  *
- * When the owner differs from that of the last state, even of a deleted one, a new epoch begins, and its states carry
- * the cut. So an epoch has one owner, unless two workers took the row without knowing of each other.
+ * Each change of owner, even of a deleted row, starts a new epoch, whose writes win against those of all earlier
+ * epochs. An epoch therefore has one owner, unless two workers took the row without knowing of each other. Every write
+ * in the epoch carries an ownership mark with the hand-over timestamp (`cut`), which identifies the last state that the
+ * new owner had seen.
  */
 import {
   AppError,
@@ -40,7 +43,9 @@ export class Owners {
   readonly self: Self;
   readonly marks: OwnershipMarks;
   readonly conflictLog: ConflictLog;
-  /** Conflicts found where no caller could be told. The next outcome reports them. */
+  /**
+   * Conflicts that were found while the quarantine was retried for a new schema. The next `ApplyOutcome` reports them.
+   */
   readonly unreported: OwnershipConflict[] = [];
   readonly #db: Database;
   readonly #origins: Origins;
@@ -53,7 +58,7 @@ export class Owners {
     this.#origins = origins;
   }
 
-  /** Recorded conflicts: rows that two owners claimed, and this node's own writes that were fenced. */
+  /** Returns the rows that two workers have claimed (`doubtful`), and this node's writes that lost to a new owner. */
   conflicts(): { readonly doubtful: readonly DoubtfulRow[]; readonly fenced: readonly FencedWrite[] } {
     return { doubtful: this.conflictLog.doubtful(this.#db), fenced: this.conflictLog.fenced(this.#db) };
   }
@@ -62,7 +67,7 @@ export class Owners {
     return this.conflictLog.doubtfulCount(this.#db);
   }
 
-  /** Gives a local write its epoch and mark. Throws `not-owner` if this worker may not make it. */
+  /** Assigns a local write its epoch and ownership mark. Throws `not-owner` if this worker may not make the write. */
   authorize(db: Database, row: PendingRow): PendingRow {
     const { table } = row.rows;
     if (table.ownerIndex === -1) return withMark(row, this.marks.read(db, table.name, row.keyBytes, row.epoch));
@@ -74,25 +79,26 @@ export class Owners {
     const owner = isThere ? row.ownerBefore : mark?.owner;
     const claimant = row.isClaim === true ? this.self.worker : owner;
     const next = row.state === undefined ? claimant : row.rows.ownerOf(row.values);
+    // Patina itself may delete a row on its owner's behalf, for example when it removes the worker.
     if (row.asOwner === true && isThere && row.state === undefined) return withMark(row, mark);
     if (isThere) this.#assertMayWrite(row, owner);
-    if (next !== undefined && next !== this.self.worker && !(isThere && owner === this.self.worker)) {
-      throw notOwner(row, next, "would be");
-    }
+    // Only the current owner may assign a row to another worker.
+    const isOwnRow = isThere && owner === this.self.worker;
+    if (next !== undefined && next !== this.self.worker && !isOwnRow) throw notOwner(row, next, "would be");
     if (last === undefined) return row;
     if (next === owner && row.isClaim !== true) return withMark({ ...row, epoch: last.epoch }, mark);
     const cut = { hlc: last.hlc, origin: this.#origins.originOf(last.origin), version: last.version };
     return withMark({ ...row, epoch: last.epoch + 1, beginsEpoch: true }, { cut, owner: undefined });
   }
 
-  /** Stores the mark of a row that was written here. A new epoch or a deletion ends its doubt. */
+  /** Stores the ownership mark of a local write. After a new epoch or a deletion, the row is no longer contested. */
   noteWritten(db: Database, { rows, keyBytes, epoch, mark, beginsEpoch, state }: PendingRow): void {
     const { name } = rows.table;
     this.marks.put(db, name, keyBytes, epoch, mark ?? NO_MARK);
     if (beginsEpoch === true || state === undefined) this.conflictLog.endDoubt(db, name, keyBytes);
   }
 
-  /** Stores the mark of a remote row that won. A new epoch or a deletion ends its doubt. */
+  /** Like `noteWritten`, for a replicated row that has replaced the local state. */
   noteMerged(db: Database, row: RowChange, epochBefore: number | undefined): void {
     const { table, key, epoch, cut, owner, state } = row;
     this.marks.put(db, table, key, epoch, { cut, owner });
@@ -132,7 +138,7 @@ export function ownershipIn(rows: TableRows | undefined, key: readonly SqlValue[
   return row?.clock && { owner: rows?.ownerOf(row.values), epoch: row.clock.epoch };
 }
 
-/** Every state carries the cut of its epoch. A tombstone also carries the last owner, since it has no owner column. */
+/** Attaches the hand-over timestamp to a write. A deletion also gets the last owner, since it has no owner column. */
 function withMark(row: PendingRow, mark: OwnershipMark | undefined): PendingRow {
   const owner = row.state === undefined ? row.ownerBefore : undefined;
   return owner === undefined && mark?.cut === undefined ? row : { ...row, mark: { cut: mark?.cut, owner } };

@@ -1,12 +1,12 @@
 /**
- * Decides between two states of one row: the local state, and the state that a peer sent. The greater stamp wins, so every
- * member keeps the same state, whatever the order of arrival. The comparison uses only the stamps. The owners only decide whether a
- * lost write is reported, so that its worker learns that the row has another owner.
+ * Decides between the local state of a row and the state that a peer has sent. The greater timestamp wins, so every
+ * member keeps the same state, whatever the order of arrival. Row owners do not affect the result. They only determine
+ * whether the losing write is reported, so that its worker learns that the row has another owner.
  *
- *   epoch      counts the changes of a row's owner, and is the first part of a stamp, so a new owner's states win
- *   cut        the stamp of the last state that the new owner had seen when it took the row
- *   fenced     a write that lost to an owner who had not seen it
- *   doubtful   a row that two owners claimed in one epoch, without knowing of each other
+ *   epoch       counts the row's changes of owner; it is the first part of a timestamp, so a new owner's writes win
+ *   cut         the hand-over timestamp: that of the last state which the new owner had seen when it took the row
+ *   fenced      a write that lost to a new owner who had not seen it
+ *   contested   a row that two workers claimed in the same epoch, without knowing of each other
  */
 import { compareStamps, type Cut, type NodeId, originNode, type Stamp } from "@patina/base";
 
@@ -24,7 +24,7 @@ export interface Self {
   readonly worker: string;
 }
 
-/** Two states that no single owner can have written. The loser was fenced, the row is doubtful, or both. */
+/** Two states that cannot come from a single owner. The losing write was fenced, the row is contested, or both. */
 export interface StateConflict {
   readonly winner: RowState;
   readonly loser: RowState;
@@ -45,14 +45,15 @@ export function resolve(local: RowState | undefined, incoming: RowState, self: S
   return { incomingWins, conflict: isFenced || isDoubtful ? { winner, loser, isFenced, isDoubtful } : undefined };
 }
 
-/** An epoch has one owner. Two states of one epoch with different owners, neither of them deleted, are rival claims. */
+/** An epoch should have one owner, so two live states with the same epoch and different owners are competing claims. */
 function areRivals(a: RowState, b: RowState): boolean {
   return a.stamp.epoch === b.stamp.epoch && a.owner !== b.owner && !a.isDeleted && !b.isDeleted;
 }
 
 /**
- * For other members' writes, true only if the cut proves it. For this member's own writes, true if it is possible. Only
- * the latest epoch's cut is known here, and a worker must not miss that it lost a row.
+ * Whether the losing write was fenced. Only the latest hand-over timestamp is known, so the answer can be uncertain.
+ * Another member's write counts as fenced only if that timestamp proves it. This member's own write counts as fenced
+ * whenever it may have been, because a worker must not miss that it has lost a row.
  */
 function wasFenced(winner: RowState, loser: RowState, self: Self): boolean {
   const isOwnWrite = originNode(loser.stamp.origin) === self.node;
@@ -60,14 +61,19 @@ function wasFenced(winner: RowState, loser: RowState, self: Self): boolean {
   if (stamp.epoch === loser.stamp.epoch) {
     return isOwnWrite && (winner.owner !== loser.owner || hasSameWorkerName(winner, self));
   }
-  if (cut === undefined) return false; // An import with its own stamps set the epoch, not a change of owner.
+  if (cut === undefined) return false; // The epoch came from an explicit timestamp, not from a change of owner.
+  // The owner has changed more than once since the losing write, so the relevant hand-over timestamp is unknown.
   if (loser.stamp.epoch < stamp.epoch - 1) return isOwnWrite && (loser.owner ?? self.worker) === self.worker;
+  // A write after the hand-over timestamp cannot have been seen by the new owner.
   if (compareStamps(loser.stamp, { ...cut, epoch: stamp.epoch - 1 }) > 0) return true;
   // This worker owned the row in the old epoch, but another node wrote the last state. So our write had lost before the new epoch.
   return isOwnWrite && loser.owner === self.worker && originNode(cut.origin) !== self.node;
 }
 
-/** Another node wrote this state under our worker's name: two agents have one name, or the old owner gave us the row just now. */
+/**
+ * Whether another node wrote this state under our worker's name. Either two agents share the name, or the previous
+ * owner has just handed the row over to us.
+ */
 function hasSameWorkerName({ stamp, owner }: RowState, { node, worker }: Self): boolean {
   return owner === worker && originNode(stamp.origin) !== node;
 }

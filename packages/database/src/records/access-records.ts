@@ -1,6 +1,8 @@
 /**
- * The records in the table of tokens. Their ids have a prefix, which no bearer token can have, and `hash` has their details as JSON. Earlier
- * releases know the table, so they replicate and restore these rows unchanged.
+ * Declares the kinds of access-control records in the replicated token table: tokens, revocations, join tokens and so
+ * on. Apart from the tokens themselves, each record has an id with a prefix that no token can have, and stores its
+ * details as JSON in the column `hash`. The records share this table because earlier releases know it, and so replicate
+ * and restore them unchanged.
  */
 import { z } from "zod";
 import { RECORD_TABLES, timeMs } from "./cluster-records.js";
@@ -12,6 +14,7 @@ function json<T>(schema: z.ZodType<T>): Details<T> {
   return { encode: (it) => JSON.stringify(it), decode: (text) => schema.safeParse(parsedJson(text)).data };
 }
 
+/** A signature that authorises a token, with the signer's certificate. */
 const grant = z.object({ certificate: z.string(), signature: z.string(), at: timeMs });
 const ofTokens = (form: string) => ({
   table: RECORD_TABLES.tokens,
@@ -21,7 +24,7 @@ const ofTokens = (form: string) => ({
 
 export const ACCESS_RECORDS = {
   token: { ...ofTokens("<token>"), lifetime: "until it is revoked, or has long expired" },
-  /** Who made the token. */
+  /** Records who created a token. `keeper` is the signature of an operator who later took the token over. */
   origin: {
     ...ofTokens("origin:<token>"),
     details: json(
@@ -41,7 +44,7 @@ export const ACCESS_RECORDS = {
     lifetime: "for ever",
     restore: "in-any-copy",
   },
-  /** The latest end counts, so two extensions need no order. */
+  /** Postpones a token's expiry. The latest expiry wins, so the order in which extensions arrive does not matter. */
   extension: {
     ...ofTokens("extended:<token>:<end>"),
     details: json(z.object({ expiresMs: timeMs, at: timeMs, grant: grant.optional() })),
@@ -54,7 +57,7 @@ export const ACCESS_RECORDS = {
     ),
     lifetime: "the latest 1,000",
   },
-  /** A credential was seen `at` that time, in the term from `fromMs` to `endMs`. */
+  /** Records that a credential, which is valid from `fromMs` to `endMs`, was in use at the time `at`. */
   use: {
     ...ofTokens("used:<credential and end...>"),
     details: json(
@@ -69,6 +72,7 @@ export const ACCESS_RECORDS = {
     ),
     lifetime: "until that term has long ended",
   },
+  /** The URL of a worker that issues certificates to enrolling hosts. */
   signer: {
     ...ofTokens("signer:<node>"),
     details: json(z.object({ url: z.url({ protocol: /^https$/ }) })),

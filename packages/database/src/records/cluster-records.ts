@@ -1,4 +1,9 @@
-/** The records about a cluster's members, workers and orders. `access-records.ts` has those in the table of tokens. */
+/**
+ * Declares the kinds of records that Patina keeps in its replicated system tables: members, events, worker names, and
+ * administrative state such as drains (called orders). Each declaration gives the form of the record's key, the
+ * encoding of its details, how long it is kept, and what a restore does with it. The records in the token table are
+ * declared in `access-records.ts`.
+ */
 import type { AbsenceRecord, Outage } from "@patina/endpoints";
 import { z } from "zod";
 import { type Details, KeyForm, parsedJson, type RecordKind } from "./kind.js";
@@ -14,11 +19,14 @@ export const RECORD_TABLES = {
   workers: "_patina_workers",
 } as const;
 
-/** Longer texts of an event are cut. */
+/** Longer texts in an event are truncated. */
 export const EVENT_TEXT_CHARS_MAX = 300;
 /** The latest time that a date can have. */
 export const TIME_MS_MAX = 8.64e15;
-/** 36 bits of a dropped row's key. A user's deletion passes for a guess once in 14 million times, with a full record. */
+/**
+ * The length of each key hash in a `Drop`, in base64 characters (36 bits). With a full record, a user's deletion is
+ * mistaken for part of an automatic removal once in 14 million times.
+ */
 export const DROP_HASH_CHARS = 6;
 
 export interface EventDetails {
@@ -26,8 +34,9 @@ export interface EventDetails {
   readonly texts: Readonly<Record<string, string | undefined>>;
 }
 
+/** Records which rows the automatic removal of a host has deleted, so that the host can rewrite them if it returns. */
 export interface Drop {
-  /** Of the hosts whose rows were dropped. */
+  /** The node ids of the hosts whose rows were dropped. */
   readonly nodes: readonly string[];
   readonly hashes: readonly string[];
 }
@@ -44,7 +53,7 @@ const times: Details<readonly number[]> = {
   decode: (it) => (it.match(/\d+/g) ?? []).map(Number),
 };
 
-/** Empty after the node's return. */
+/** Says how a node departed. The text is empty once the node has returned. */
 const departure: Details<"left" | "dead" | undefined> = {
   encode: (how) => how ?? "",
   decode: (it) => (it === "left" || it === "dead" ? it : undefined),
@@ -106,7 +115,7 @@ export function eventField(name: string): string {
 
 const ofMembers = (form: string) => ({ table: RECORD_TABLES.members, key: new KeyForm("node", form) });
 const ofWorkers = (form: string) => ({ table: RECORD_TABLES.workers, key: new KeyForm("node", form) });
-/** A lifted order keeps its row. */
+/** A cancelled order keeps its row, which is marked as inactive. */
 const ofOrders = (form: string) => ({
   table: RECORD_TABLES.orders,
   key: new KeyForm("kind", form),
@@ -115,8 +124,9 @@ const ofOrders = (form: string) => ({
 const alone = (table: string, column: string) => ({ table, key: new KeyForm(column, "<any...>") });
 
 /**
- * In the table of members the details are in `db`, and earlier releases take every further kind for an evicted stranger. That table is left
- * out of the data's digest, so events do not change it.
+ * The records in the members table, whose details are in the column `db`. Earlier releases treat a kind that they do
+ * not know as an evicted member. This table is excluded from the data digest, so recording an event does not change the
+ * digest.
  */
 export const MEMBER_RECORDS = {
   event: { ...ofMembers("event/<key>"), details: event, lifetime: "the latest 2,000", restore: "in-same-store" },
@@ -126,7 +136,10 @@ export const MEMBER_RECORDS = {
     lifetime: "with its event",
     restore: "in-same-store",
   },
-  /** Version 0.3.0 keeps all that begins with `event/` out of its members and through restores, and lists no key with further parts. */
+  /**
+   * The key begins with `event/` for the sake of version 0.3.0. That release does not count such rows as members,
+   * preserves them in a restore, and does not list a key with this many parts as an event.
+   */
   outage: {
     ...ofMembers("event/outage/<kind>/<key>"),
     details: outage,
@@ -135,17 +148,17 @@ export const MEMBER_RECORDS = {
   },
   member: { ...ofMembers("<node>"), lifetime: "for ever", restore: "if-running" },
   departure: { ...ofMembers("<node>/gone"), details: departure, lifetime: "for ever", restore: "deleted" },
-  /** The node ran at the checkpoint from which this generation began, but not during the restore. */
+  /** The node was running when the restored checkpoint was taken, but not during the restore. */
   absentAtRestore: { ...ofMembers("<node>/dropped"), lifetime: "one generation", restore: "deleted" },
 } as const satisfies Record<string, RecordKind>;
 
-/** Earlier releases take a former name for an evicted agent, whose worker is down. */
+/** Each node's worker names. Earlier releases treat a former name as an evicted agent whose worker is down. */
 export const NAME_RECORDS = {
   name: { ...ofWorkers("<node>"), lifetime: "for ever", restore: "as-checkpointed" },
   formerName: { ...ofWorkers("<node>/<name...>"), lifetime: "for ever", restore: "as-checkpointed" },
 } as const satisfies Record<string, RecordKind>;
 
-/** The details are in `detail`. `OrderDetails` says what each order means. */
+/** Administrative state, with its details in the column `detail`. `OrderDetails` explains what each kind means. */
 export const ORDER_RECORDS = {
   drain: { ...ofOrders("drain"), details: nothing, lifetime: "until a resume or a removal" },
   shutdown: { ...ofOrders("shutdown"), details: text, lifetime: "until its host boots, or a successor runs" },
@@ -160,11 +173,11 @@ export const ORDER_RECORDS = {
     details: nothing,
     lifetime: "until its host has obeyed; counts for an hour",
   },
-  /** It is never in force, so agents do not keep it in memory. */
+  /** This record is always written as inactive, so agents do not keep it in memory. */
   drop: { ...ofOrders("dropped/<write...>"), details: drop, lifetime: "for ever", restore: "as-checkpointed" },
 } as const satisfies Record<string, RecordKind>;
 
-/** Each has a table to itself. */
+/** The kinds of records that each have a table of their own. */
 export const OTHER_RECORDS = {
   schema: { ...alone(RECORD_TABLES.schemas, "version"), lifetime: "for ever", restore: "as-checkpointed" },
   checkpoint: {

@@ -1,21 +1,28 @@
-/** How one kind of the engine's own records is declared. Several kinds share a table, since every release has to replicate them. */
+/**
+ * The types for declaring a kind of record in Patina's replicated system tables, such as an event or a revocation.
+ * Several kinds share one table, because earlier releases must be able to replicate kinds that they do not know. The
+ * kinds in a table are told apart by the form of their keys (`KeyForm`).
+ */
 import { assert } from "@patina/base";
 
 /** What a restore or a rollback does with a record. */
 export type Fate =
-  /** It goes back in time with the data. */
+  /** The record is restored from the checkpoint, like user data. */
   | "as-checkpointed"
-  /** The same, but a copy for another store loses it. */
+  /** Like `as-checkpointed`, but the record is deleted if the data is copied to another object store. */
   | "in-same-store"
-  /** It stays only for a node that runs during the restore. */
+  /** The record is kept only if its node is running during the restore. */
   | "if-running"
   | "deleted"
-  /** It stays as the latest copy of the present generation has it. */
+  /** The record keeps its current value, taken from the latest replica of the generation that is being replaced. */
   | "present"
-  /** It stays if any copy has it, since a revoked host may be among them. */
+  /** The record is kept if any replica has it, because a revoked host's replica may lack the host's own revocation. */
   | "in-any-copy";
 
-/** The text of the one column that holds a record's details. Any member can write these rows, so `decode` never throws. */
+/**
+ * Converts a record's details to and from the text of one column. Any member can write these rows, so `decode` must
+ * never throw on malformed text.
+ */
 export interface Details<T> {
   encode(details: T): string;
   decode(text: string): T | undefined;
@@ -24,13 +31,17 @@ export interface Details<T> {
 export interface RecordKind<T = unknown> {
   readonly table: string;
   readonly key: KeyForm;
-  /** Undefined if the table's columns have the values as they are. */
+  /** Undefined if the record's values are stored directly in the table's columns. */
   readonly details?: Details<T>;
+  /** Describes how long the record is kept. This is documentation only. */
   readonly lifetime: string;
   readonly restore: Fate;
 }
 
-/** The form of a key column, such as `<node>/gone`. A part in brackets has no separator, unless its name ends with dots. */
+/**
+ * A template for keys, such as `<node>/gone`, which can build, parse and select them. A placeholder matches any text
+ * without the separator. If its name ends in dots, as in `<name...>`, it matches the separator too.
+ */
 export class KeyForm {
   readonly column: string;
   /** An SQL condition for the rows of this form. It uses the key's index if the form begins with a fixed text. */
@@ -50,17 +61,18 @@ export class KeyForm {
     this.sql = `${column} GLOB '${glob}'${further}`;
   }
 
+  /** Builds a key by filling in the placeholders. */
   of(...parts: readonly string[]): string {
     assert(parts.length === this.#fixed.length - 1, "a key has all parts of its form");
     return this.#joined(parts);
   }
 
-  /** Undefined for a key of another form. */
+  /** Returns the values of the placeholders in a key, or undefined if the key does not match the template. */
   partsIn(key: string): string[] | undefined {
     return this.#pattern.exec(key)?.slice(1);
   }
 
-  /** The bounds, both excluded, of the keys that begin with these parts. */
+  /** Returns the exclusive lower and upper bounds of the keys that begin with these parts. */
   boundsOf(...parts: readonly string[]): [after: string, before: string] {
     const start = this.#fixed
       .slice(0, parts.length + 1)

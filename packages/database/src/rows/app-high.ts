@@ -1,6 +1,7 @@
 /**
- * Keeps the latest stamp of an app whose rows no longer show it: a tombstone was forgotten, or a row went to another app. The
- * app's high-water mark must not fall, or the index would seem newer than its region.
+ * Preserves an app's latest timestamp (its high-water mark) when no row carries that timestamp any more. This happens
+ * when a tombstone is purged, or when a row moves to another app. The app's entry in the global index is ordered by
+ * this timestamp, so it must never decrease, or the index would seem newer than the region's own data.
  */
 import type { Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";

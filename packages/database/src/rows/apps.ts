@@ -1,4 +1,8 @@
-/** Tables whose rows belong to apps, and the latest stamp of an app's rows, which its region's summary carries. */
+/**
+ * Answers questions about the tables whose rows belong to apps, which the schema marks with `-- @app COLUMN`. Callers
+ * use it, as `ReplicatedDatabase.apps`, to find these tables and their app and worker columns. It also computes the
+ * latest timestamp of an app's rows, which the region publishes to the global index.
+ */
 import { type Change, type Hlc, MalformedError, type SqlValue } from "@patina/base";
 import type { Table } from "../tables/layout.js";
 import type { Schema } from "../tables/schema.js";
@@ -7,7 +11,7 @@ import { quoteName } from "../sql/tokens.js";
 import { decodeBody, decodeKey, decodeState, encodeKey } from "./row-codec.js";
 import type { TableRows } from "./rows.js";
 
-/** The store's context: a schema change replaces its engine, and with it the tables. */
+/** The parts of the database that `Apps` reads. `engine` must not be cached, because a schema change replaces it. */
 interface TablesContext {
   readonly engine: {
     readonly schema: Schema;
@@ -21,7 +25,7 @@ interface TablesContext {
   readonly limits: { readonly transactionRowsMax: number };
 }
 
-/** Quarantined changes that are searched for an app, and about how many bytes of them: the caller waits meanwhile. */
+/** Limit the number and the total size of the quarantined changes that are searched, because the search blocks. */
 const SEARCHED_MAX = 100;
 const SEARCHED_BYTES = 4 << 20;
 
@@ -42,7 +46,7 @@ export class Apps {
     );
   }
 
-  /** Those of `tables` whose rows are machines: the ones with `-- @machines`, or all if none has it. */
+  /** Returns the app tables that hold machines: those marked `-- @machines`, or all of them if none is marked. */
   machineTables(): string[] {
     return machineTablesOf(this.#context.engine.schema);
   }
@@ -63,7 +67,7 @@ export class Apps {
     return this.#context.engine.tables.get(table)?.key ?? [];
   }
 
-  /** Why changes of this app's rows are in quarantine. Only the first changes there are searched. */
+  /** Returns the reasons why changes to this app's rows are in quarantine. Only the quarantine's start is searched. */
   quarantined(app: string): readonly string[] {
     const { quarantine } = this.#context;
     const reasons = new Set<string>();
@@ -102,7 +106,7 @@ export class Apps {
     );
   }
 
-  /** When a row was last written or deleted; undefined once its deletion is forgotten. */
+  /** Returns when a row was last written or deleted, or undefined if there is neither a row nor a tombstone. */
   stamp(table: string, key: readonly SqlValue[]): Hlc | undefined {
     const { rowsTable = table } = this.#context.engine.tables.get(table) ?? {};
     const where = this.key(table)
@@ -113,7 +117,9 @@ export class Apps {
     return (this.#read(sql, [...key, table, encodeKey(key)]) as [bigint | null][])[0]?.[0] ?? undefined;
   }
 
-  /** The latest stamp of an app's rows, tombstones included; 0 for a table without an app column. */
+  /**
+   * Returns the latest timestamp of an app's rows, including deleted ones. It is 0 for a table without an app column.
+   */
   highWater(table: string, app: string): Hlc {
     const { rowsTable, appColumn } = this.#context.engine.tables.get(table) ?? {};
     if (rowsTable === undefined || appColumn === undefined) return 0n;

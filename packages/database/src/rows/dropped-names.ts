@@ -1,6 +1,7 @@
 /**
- * Removes dropped tables and columns from changes. A change that is stamped before a drop loses the dropped data,
- * however late it arrives. Later data belongs to the table or column that uses the name by then.
+ * Filters the data of dropped tables and columns out of local writes and replicated changes, so that erased data cannot
+ * return. Data with a timestamp from before the drop is removed, however late it arrives. A dropped name can be used
+ * again, and later data belongs to the new table or column of that name.
  */
 import type { Hlc } from "@patina/base";
 import { decodeState, encodeState, type DecodedState, NO_TABLE, type RowChange, type Shape } from "./row-codec.js";
@@ -10,7 +11,7 @@ import type { PendingRow } from "./pending-row.js";
 import { changedColumns } from "./rows.js";
 import type { Drop, Drops } from "../tables/schema-history.js";
 
-/** `table` or `table.column`. */
+/** Splits a name of the form `table` or `table.column`. */
 export function splitName(name: string): [table: string, column: string | undefined] {
   const dot = name.indexOf(".");
   return dot === -1 ? [name, undefined] : [name.slice(0, dot), name.slice(dot + 1)];
@@ -29,30 +30,31 @@ export class DroppedNames {
     }
   }
 
-  /** Whether a row with this stamp belongs to a dropped table. */
+  /** Whether a row with this timestamp was written before its table was dropped. */
   hasRow(table: string, hlc: Hlc): boolean {
     const drop = this.#tables.get(table);
     return drop !== undefined && hlc < drop.before;
   }
 
-  /** Whether this value, in a row with this stamp, must be erased. */
+  /** Whether a value with this timestamp was written before its column was dropped, and must be erased. */
   hasValue(table: string, column: string, hlc: Hlc): boolean {
     const drop = this.#columns.get(table)?.get(column);
     return drop !== undefined && hlc < drop.before;
   }
 
-  /** Whether this value, in a row with this stamp, is older than the column's return. Such a value is never shown. */
+  /** Whether a value with this timestamp predates the drop or the re-adding of its column. It is then never shown. */
   isStale(table: string, column: string, hlc: Hlc): boolean {
     const drop = this.#columns.get(table)?.get(column);
     return drop !== undefined && hlc < drop.shownFrom;
   }
 
-  /** Removes old values of dropped columns from a local write. The row gets a new stamp, and would bring them back. */
+  /** Removes old values of dropped columns from a local write. The row's new timestamp would make them look current. */
   removeFrom(row: PendingRow): PendingRow {
     const { rows, values, before, todo } = row;
     const { table } = rows;
     if (values === undefined || !this.#columns.has(table.name)) return row;
-    // A row that SQL moved to another key has kept its old values.
+    // A row without a previous state counts as old, because SQL may have moved it here from another key with its
+    // values.
     const isGone = (name: string): boolean => this.isStale(table.name, name, before?.hlc ?? 0n);
     const kept = table.values.map(({ name, isHidden, defaultValue }, i) => {
       return isHidden && isGone(name) ? defaultValue : (values[i] ?? null);
@@ -66,8 +68,8 @@ export class DroppedNames {
   }
 
   /**
-   * Removes dropped columns from a state, decoded and as bytes. Values older than their column's return become unknown
-   * columns.
+   * Removes dropped columns from a replicated row, and returns the result both decoded and encoded. Values from between
+   * a column's drop and its re-adding are kept out of sight, as unknown columns.
    */
   strip({ table, hlc, state }: RowChange, shape: Shape, decoded: DecodedState | undefined): Stripped {
     if (decoded === undefined || !this.#columns.has(table)) return { decoded, state };

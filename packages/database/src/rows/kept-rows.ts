@@ -1,6 +1,7 @@
 /**
- * Rows of this agent's worker that another member has deleted, or overwritten as a rival owner. Their last state is kept in the
- * transaction that removes them, until `workers/dropped-rows.ts` has found out whether that member had the right.
+ * Saves the last state of this worker's rows when another member deletes or overwrites them. That may be a mistake, for
+ * example when the region automatically removes a host that is still running. Each row is saved in `_patina_meta`, in
+ * the transaction that removes it. `workers/dropped-rows.ts` later decides whether to rewrite the row or to discard it.
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -15,12 +16,12 @@ export interface KeptRow {
   readonly key: Uint8Array;
   readonly epoch: number;
   readonly hlc: Hlc;
-  /** The dense number of the origin that wrote it; null for a row of the database before a restore. */
+  /** The local index of the origin that wrote the row, or null if it comes from a database that a restore replaced. */
   readonly origin: number | null;
   readonly state: Uint8Array;
 }
 
-/** Selects them in `_patina_meta`. They belong to one host, so an image leaves them out. */
+/** The SQL condition that selects kept rows in `_patina_meta`. They concern only one host, so checkpoints omit them. */
 export const KEPT_ROWS = "key > 'kept-row/' AND key < 'kept-row0'";
 
 type Fields = [table: string, key: string, hlc: string, state: string, origin: number | null, epoch: number];
@@ -32,6 +33,7 @@ interface Removed {
   readonly stored: StoredRow | undefined;
 }
 
+/** Saves a row that is about to be removed, if it belongs to `worker`. */
 export function keepIfOwn(db: Database, worker: string, { rows, key, keyBytes, stored }: Removed): void {
   if (stored?.clock === undefined || rows.workerOf(key, stored.values) !== worker) return;
   const { epoch, hlc, origin } = stored.clock;

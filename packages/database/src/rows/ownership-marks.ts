@@ -1,13 +1,17 @@
 /**
- * Ownership marks: what a row's state carries beside its values. That is the cut of its epoch (see `owners/resolve.ts`) and, for
- * a deleted row, the last owner. A mark lasts as long as its epoch and is sent with every state. The row's hash leaves
- * it out, since a state always has the same mark.
+ * Stores ownership marks in the table `_patina_marks`. A mark is the ownership metadata that is replicated with a row
+ * in addition to its values. It holds the hand-over timestamp, with which a former owner detects its lost writes (see
+ * `owners/resolve.ts`), and for a deleted row also the last owner.
+ *
+ * A mark is valid for one epoch, that is, until the row next changes its owner. It is not part of the row's hash,
+ * because the same state of a row always has the same mark.
  */
 import type { Cut, Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
 export interface OwnershipMark {
+  /** The hand-over timestamp: that of the last state which the current owner had seen when it took the row. */
   readonly cut: Cut | undefined;
   /** Set for tombstones only, since a live row has an owner column. */
   readonly owner: string | undefined;
@@ -55,7 +59,7 @@ export class OwnershipMarks {
   }
 }
 
-/** Call it when the row's tombstone is forgotten. */
+/** Deletes a row's mark. Call it when the row's tombstone is purged. */
 export function dropMark(db: Database, table: string, key: Uint8Array): void {
   DROP.on(db).run(table, key);
 }

@@ -1,6 +1,7 @@
 /**
- * A row as a local write will leave it, before the write has a version. Create it with all fields listed: spreading an
- * object of this size took a quarter of a write's time.
+ * Describes a row that a local write is about to change, before the write has a version and a timestamp. Every kind of
+ * write (SQL, whole objects, changes of owner) produces pending rows, which `LocalWriter` then checks and stores.
+ * Create them with all fields listed, because spreading an object of this size costs a quarter of a write's time.
  */
 import type { ChangedRow, Hlc, OriginId, SqlValue } from "@patina/base";
 import { isSameValue } from "../tables/affinity.js";
@@ -14,8 +15,9 @@ export interface PendingRow {
   readonly rows: TableRows;
   readonly key: readonly SqlValue[];
   readonly keyBytes: Uint8Array;
+  /** The row's timestamp and hash before the write. Undefined if the row did not exist. */
   readonly before: HashedClock | undefined;
-  /** Undefined for a deletion, like `values`. */
+  /** The row's new values in encoded form. Like `values`, it is undefined for a deletion. */
   readonly state: Uint8Array | undefined;
   readonly values: readonly SqlValue[] | undefined;
   /** Values of columns that the schema does not have. */
@@ -29,22 +31,24 @@ export interface PendingRow {
   readonly beginsEpoch?: true;
   /** The worker takes the row over from its owner. */
   readonly isClaim?: true;
-  /** See `RowWrite.asOwner`. */
+  /** Set when Patina itself deletes or rewrites the row on its owner's behalf. */
   readonly asOwner?: true;
   /**
-   * A stamp set by the caller, for example of a summary row with its region's high-water mark. Default: the version's
-   * stamp.
+   * An explicit timestamp from the caller, for example for a row of the global index, which carries its region's
+   * timestamp. By default, the row gets the timestamp of its transaction.
    */
   readonly hlc: Hlc | undefined;
-  /** The row has a tombstone, which must go when the row returns. */
+  /** Set if the key has a tombstone, which must be removed when the row is recreated. */
   readonly hasTombstone: boolean;
-  /** What is left to write: only the clock, the whole row, or the changed columns. */
+  /**
+   * What remains to be done in the table: set only the timestamp, insert or delete the row, or update these columns.
+   */
   readonly todo: "stamp" | "insert" | "delete" | { readonly update: readonly number[] };
 }
 
 /**
- * The unknown columns after a local write. A value that stood for a column of the schema goes once that column is
- * written.
+ * Returns the unknown columns that a row keeps after a local write. A value that was kept aside because it did not fit
+ * an existing column is discarded once that column gets a value other than its default.
  */
 export function unknownColumnsLeft(
   table: Table,
@@ -58,7 +62,7 @@ export function unknownColumnsLeft(
   });
 }
 
-/** Whether a write of this row counts even if it changes no value. */
+/** Decides whether a write must give the row a new timestamp even though it changes no value. */
 export type NeedsStamp = (
   rows: TableRows,
   key: readonly SqlValue[],

@@ -1,9 +1,10 @@
 /**
- * Rows as bytes: the body of a change, and the input of a row's hash.
+ * Encodes rows as bytes, and decodes them. This format is used for the body of a replicated change, and as the input of
+ * a row's hash. A row's `state` is the values of its non-key columns, and `hlc` is its timestamp.
  *
  *   body   := count, row…
- *   row    := flags u8 (1 = tombstone, 2 = own hlc, 4 = app, 8 = owner, 16 = cut), epoch, [hlc u64], table text, key bytes,
- *             [state bytes], [app text], [owner text], [cut: hlc u64, origin 24 bytes, version]
+ *   row    := flags u8 (1 = tombstone, 2 = own hlc, 4 = app, 8 = owner, 16 = cut), epoch, [hlc u64], table text,
+ *             key bytes, [state bytes], [app text], [owner text], [cut: hlc u64, origin 24 bytes, version]
  *   key    := value…                                 in key order
  *   state  := count, (column text, value)…           sorted by name; columns at their default are left out
  *
@@ -40,7 +41,7 @@ export interface RowChange {
   readonly app?: string | undefined;
   /** For a deletion: the last owner. */
   readonly owner?: string | undefined;
-  /** What the new owner replaced, in every state of an epoch that began with another owner. */
+  /** If the row has changed its owner, the timestamp of the state that the latest change of owner replaced. */
   readonly cut?: Cut | undefined;
 }
 
@@ -58,14 +59,14 @@ export function encodeKey(key: readonly SqlValue[]): Uint8Array {
   return copied(scratch.view());
 }
 
-/** Copies into Node's pool of small buffers. An array buffer for each row would cost more than all the rest. */
+/** Copies into Node's pool of small buffers. Allocating an array buffer per row would cost more than the encoding. */
 function copied(bytes: Uint8Array): Uint8Array {
   const copy = Buffer.allocUnsafe(bytes.length);
   copy.set(bytes);
   return copy;
 }
 
-/** The row's key in a map. */
+/** Returns a string that identifies a row, for use as the key of a `Map` or `Set`. */
 export function rowId(table: string, key: Uint8Array): string {
   const bytes = Buffer.isBuffer(key) ? key : Buffer.from(key.buffer, key.byteOffset, key.length);
   return `${table}\0${bytes.toString("latin1")}`;
@@ -124,13 +125,16 @@ function writeMerged(table: Shape, values: readonly SqlValue[], unknownColumns: 
 export interface DecodedState {
   /** In the order of `table.values`, with defaults filled in. */
   readonly values: SqlValue[];
-  /** Columns that the table lacks, and values that equal the default here but were written out by their member. */
+  /**
+   * Values of columns that the table lacks. It also has values that the writer encoded although they equal the local
+   * default, so that encoding the row again gives the same bytes.
+   */
   readonly unknownColumns: UnknownColumn[];
 }
 
 /**
- * Decodes a state for its table. Throws `MalformedError` for bytes that no member would write, whatever its schema: if
- * one state had two forms, it would have two hashes.
+ * Decodes a row's state for its table. Throws `MalformedError` unless the bytes are in the canonical encoding, because
+ * a state with two encodings would have two hashes.
  */
 export function decodeState(table: Shape, state: Uint8Array, bytesMax: number): DecodedState {
   const columns = table.values;
@@ -212,7 +216,7 @@ function readCut(reader: ByteReader): Cut {
   return { hlc, origin, version };
 }
 
-/** The tables of a change's rows, as far as `start`, the beginning of its bytes, can be read. Never throws. */
+/** Returns the table names that can be read from `start`, a possibly truncated or malformed body of a change. */
 export function tablesNamed(start: Uint8Array): string[] {
   const tables = new Set<string>();
   const reader = new ByteReader(start);

@@ -1,4 +1,8 @@
-/** Reads and writes one table's rows with their clocks. Statements are compiled at their first use. */
+/**
+ * Reads and writes the rows of one table by key. This is the lowest layer under both local writes and replicated
+ * changes. Besides its values, each row stores a "clock": the timestamp and the writer of its last change, and the
+ * row's hash. Statements are compiled on first use.
+ */
 import { type Hlc, must, type SqlValue } from "@patina/base";
 import { WORKER_COLUMN } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -13,7 +17,7 @@ import { quoteName } from "../sql/tokens.js";
 import { assertStoredText } from "./unicode.js";
 import { dropTombstone, putTombstone, readTombstone, type Tombstone } from "./tombstones.js";
 
-/** A row's stamp as the file stores it: `origin` is the dense number. */
+/** A row's timestamp as the file stores it. `origin` is the writer's index in `_patina_origins`. */
 export interface Clock {
   readonly epoch: number;
   readonly hlc: Hlc;
@@ -25,25 +29,25 @@ export interface HashedClock extends Clock {
   readonly hash: bigint;
 }
 
-/** The clock of a row between its write and its stamp, inside one transaction. */
+/** A placeholder clock for a row that has been written, and gets its timestamp later in the same transaction. */
 export const UNSTAMPED: HashedClock = { epoch: 0, hlc: 0n, origin: 0, version: 0, hash: 0n };
 
 export interface StoredRow {
-  /** In the order of `table.values`. Anything after those belongs to the clock. */
+  /** The values in the order of `table.values`. The array may continue with the clock columns. */
   readonly values: readonly SqlValue[];
-  /** Undefined for a row that was inserted and not stamped yet. */
+  /** Undefined for a row that was inserted and has no timestamp yet. */
   readonly clock: HashedClock | undefined;
   /** Values of columns that the schema does not have. */
   readonly unknownColumns: readonly UnknownColumn[];
 }
 
-/** Data that the schema has no place for, kept beside the tables until a schema brings one. */
+/** Data for tables and columns that the schema lacks. It is kept in side tables until a later schema adds them. */
 export interface UnknownData {
   readonly columns: UnknownColumns;
   readonly rows: UnknownRows;
 }
 
-/** Updates are cached by the columns that they set. Programs use only a few combinations. */
+/** UPDATE statements are cached by the columns that they set. Clients typically use only a few combinations. */
 const UPDATES_CACHED_MAX = 64;
 
 export class TableRows {
@@ -56,7 +60,7 @@ export class TableRows {
   readonly #keyProbe: KeyProbe;
   readonly #db: Database;
   readonly #unknownData: UnknownData;
-  /** By the columns that they set, the latest prepared last. */
+  /** The cached UPDATE statements, keyed by the columns that they set, oldest first. */
   readonly #updates = new Map<string, PreparedStatement>();
 
   constructor(db: Database, table: Table, unknownData: UnknownData) {
@@ -90,7 +94,10 @@ export class TableRows {
     this.#keyProbe = new KeyProbe(db, table);
   }
 
-  /** The key as the table stores it: a column's type may turn 5 into '5'. Encode this key, or one row has two keys. */
+  /**
+   * Returns the key as SQLite would store it. For example, a TEXT column turns 5 into '5'. Always encode this form, or
+   * one row could be replicated under two different keys.
+   */
   storedKey(key: readonly SqlValue[]): readonly SqlValue[] {
     return this.#keyProbe.stored(key);
   }
@@ -106,26 +113,27 @@ export class TableRows {
     };
   }
 
-  /** Whether this version wrote the row; undefined without a stamped row. Far quicker than `read`. */
+  /** Whether this version wrote the row, or undefined if there is no row with a timestamp. Much faster than `read`. */
   isWrittenBy(key: readonly SqlValue[], origin: number, version: number): boolean | undefined {
     const isIt = this.#readWriter.on(this.#db).get(origin, version, ...key) as number | undefined;
     return isIt === undefined ? undefined : isIt === 1;
   }
 
-  /** The row, if this table could not take it and it waits for a schema that can. */
+  /** Reads the row from the side table, where it is kept if it does not fit this table's definition. */
   readUnknown(keyBytes: Uint8Array): UnknownRow | undefined {
     return this.#unknownData.rows.read(this.#db, this.table.name, keyBytes);
   }
 
-  /** Removes what is kept of the row beside its table, because a new state replaces it. These unknown columns stay. */
+  /** Clears the row's data from the side tables when a new state replaces it, and stores `unknownColumns` instead. */
   clearUnknown(keyBytes: Uint8Array, unknownColumns: readonly UnknownColumn[] = []): void {
     this.#unknownData.columns.put(this.#db, this.table.name, keyBytes, unknownColumns);
     this.#unknownData.rows.drop(this.#db, this.table.name, keyBytes);
   }
 
   /**
-   * Writes a remote state exactly. A value that its column would convert is kept among the unknown columns instead.
-   * Throws what SQLite throws if the table refuses the row. Returns the values as stored.
+   * Writes a replicated row without altering any value. If SQLite would convert a value to its column's type, which
+   * would change the row's hash, the value is kept as an unknown column instead. Returns the values as stored, and
+   * throws if SQLite rejects the row.
    */
   putState(
     key: readonly SqlValue[],
@@ -153,7 +161,7 @@ export class TableRows {
     return fitting;
   }
 
-  /** Throws `bad-request` if users' SQL stored bytes as text that are not valid text. */
+  /** Throws `bad-request` if a user's SQL has stored text that is not valid UTF-8. */
   assertText(key: readonly SqlValue[], values: readonly SqlValue[]): void {
     assertStoredText(this.#db, this.table, key, values);
   }
@@ -206,7 +214,7 @@ export class TableRows {
     dropTombstone(this.#db, this.table.name, keyBytes);
   }
 
-  /** Keeps the stamp of a row that leaves the app `before`, since no row shows it afterwards. */
+  /** If a row leaves the app `before`, records the timestamp for that app, since none of its rows will carry it. */
   noteAppLeft(before: string | undefined, after: string | undefined, hlc: Hlc): void {
     if (before !== undefined && before !== after) raiseAppHigh(this.#db, this.table.name, before, hlc);
   }
@@ -223,7 +231,7 @@ export class TableRows {
     return ownerName(values?.[this.table.ownerIndex]);
   }
 
-  /** The column that names a row's worker: the owner's, or in a table of apps the usual one. */
+  /** The column that names a row's worker: the owner column, or else `WORKER_COLUMN` in a table with an app column. */
   get workerColumn(): string | undefined {
     const { values, ownerIndex, appColumn, writable, isHidden, name } = this.table;
     if (isHidden || name.startsWith("_patina_")) return undefined;
@@ -245,7 +253,7 @@ export class TableRows {
   }
 }
 
-/** The owner that a column's value names. Empty text and null name none. */
+/** Converts the value of an owner column to a worker's name. Empty text and null mean that there is no owner. */
 export function ownerName(value: SqlValue | undefined): string | undefined {
   return value === null || value === undefined || value === "" ? undefined : String(value);
 }
@@ -267,7 +275,7 @@ class KeyProbe {
   stored(key: readonly SqlValue[]): readonly SqlValue[] {
     const { keyAffinities } = this.#table;
     if (key.every((value, i) => isStoredAsIs(value, must(keyAffinities[i], "an affinity")))) return key;
-    this.#create(); // Every time, since a rolled-back write also rolls back the table that it created.
+    this.#create(); // This runs every time, because a rollback may have removed the TEMP table again.
     const { insert, read, clear } = (this.#statements ??= this.#prepare());
     insert.run(...key);
     const stored = must(read.get(), "a key just written") as SqlValue[];

@@ -1,6 +1,7 @@
 /**
- * Tombstones: the clocks of deleted rows. They have a table of their own, so that users' queries and indexes never see
- * them.
+ * Reads and writes tombstones. A tombstone keeps the timestamp of a row's deletion, so that an older write which
+ * arrives later cannot bring the row back. Tombstones have a table of their own, so users' queries and indexes never
+ * see them.
  */
 import type { Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";

@@ -1,6 +1,7 @@
 /**
- * Refuses text that is not Unicode: lone surrogates from JSON, and bytes that SQL stored as text. SQLite keeps such
- * bytes, but JavaScript reads them back as U+FFFD, so the stored row and the sent row would differ.
+ * Rejects local writes with text that is not valid Unicode, such as lone surrogates from JSON, or arbitrary bytes that
+ * SQL has cast to text. SQLite would store such bytes, but JavaScript reads them back as the replacement character
+ * U+FFFD. The stored row would then differ from the row that is replicated to peers.
  */
 import { AppError, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -9,7 +10,10 @@ import { quoteName } from "../sql/tokens.js";
 
 const REPLACEMENT = "\ufffd";
 
-/** A key's text must not hold U+FFFD itself either, since a key is read back before its row can be checked. */
+/**
+ * Rejects invalid text in a key. Even a genuine U+FFFD is rejected, because the key is needed to find the row, so its
+ * stored bytes cannot be checked first.
+ */
 export function assertKeyText(key: readonly SqlValue[]): void {
   for (const value of key) {
     if (typeof value !== "string" || (value.isWellFormed() && !value.includes(REPLACEMENT))) continue;
@@ -17,12 +21,12 @@ export function assertKeyText(key: readonly SqlValue[]): void {
   }
 }
 
-/** Refuses a caller's value. `what` names the value in the error message. */
+/** Rejects a string with lone surrogates. `what` names the value in the error message. */
 export function assertUnicode(value: SqlValue, what: string): void {
   if (typeof value === "string" && !value.isWellFormed()) throw notUnicode(what);
 }
 
-/** Refuses text that SQL left in a row. U+FFFD may be the real character, or stand for invalid bytes. */
+/** Rejects invalid text that SQL has stored in a row. Only the stored bytes show whether a U+FFFD is genuine. */
 export function assertStoredText(
   db: Database,
   table: Table,
@@ -31,7 +35,8 @@ export function assertStoredText(
 ): void {
   table.values.forEach(({ name, column }, i) => {
     const value = values[i];
-    if (typeof value !== "string" || !value.includes(REPLACEMENT)) return; // Nearly always, so the bytes are hardly ever read.
+    // Almost every value returns here, so the extra query below is rare.
+    if (typeof value !== "string" || !value.includes(REPLACEMENT)) return;
     const where = table.key.map((part) => `${quoteName(part)} = ?`).join(" AND ");
     const sql = `SELECT CAST(${quoteName(column)} AS BLOB) FROM ${quoteName(table.rowsTable)} WHERE ${where}`;
     const bytes = must(

@@ -1,7 +1,8 @@
 /**
- * Values of columns that this schema does not have, by row. Members with a newer schema wrote them, or members whose
- * definition of a column lost to another. They belong to the row's state and hash, are sent with the row, and move into
- * their column when a schema brings it.
+ * Stores the values of columns that the local schema does not have, in the table `_patina_extras`. Such values come
+ * from members with a newer schema, or with a definition of the column that lost to a concurrent one. They remain part
+ * of the row's hash and are forwarded with the row, so members with different schemas still agree. When a later schema
+ * adds the column, the values move into it.
  */
 import { ByteReader, ByteWriter, readValue, type SqlValue, writeValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -18,7 +19,7 @@ const DROP = new SharedStatement("DELETE FROM _patina_extras WHERE tbl = ? AND k
 const ALL = new SharedStatement("SELECT key, state FROM _patina_extras WHERE tbl = ? ORDER BY key");
 
 export class UnknownColumns {
-  /** Tables that may have such values. Hardly any table has, and its rows need no look-up. */
+  /** The tables that may have unknown columns. Rows of all other tables, normally all of them, skip the lookup. */
   readonly #tables: Set<string>;
 
   constructor(db: Database) {

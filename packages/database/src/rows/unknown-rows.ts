@@ -1,6 +1,7 @@
 /**
- * Rows of tables that this schema does not have, kept as they came. They are merged, counted in the digest and sent to
- * peers like any other row, and move into their table when a schema brings it.
+ * Stores replicated rows of tables that the local schema does not have, in the table `_patina_aside`. Such rows arrive
+ * when another member has a newer schema. They stay in their encoded form, but are merged, included in the digest and
+ * forwarded to peers like any other row. When a later schema adds the table, the rows move into it.
  */
 import type { Hlc } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -47,7 +48,7 @@ interface Stored {
 }
 
 export class UnknownRows {
-  /** Tables that may have such rows. Hardly any table has, and then a row needs no look-up. */
+  /** The tables that may have unknown rows. Rows of all other tables, normally all of them, skip the lookup. */
   readonly #tables: Set<string>;
 
   constructor(db: Database) {
@@ -69,7 +70,7 @@ export class UnknownRows {
     if (this.#tables.has(table)) DROP.on(db).run(table, key);
   }
 
-  /** The next rows of a table in the order of keys: after key `after`, and stamped before `before`. */
+  /** Returns a table's next rows in key order, starting after the key `after`. Only rows older than `before` count. */
   page(db: Database, table: string, { after, before, rowsMax }: PageOptions): KeyedRow[] {
     if (!this.#tables.has(table)) return [];
     const rows = PAGE.on(db)

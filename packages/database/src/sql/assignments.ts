@@ -1,8 +1,12 @@
-/** Finds the expressions that an INSERT or an UPDATE stores, and the column of each. */
+/**
+ * Finds out which expression an INSERT or UPDATE stores in which column. For `UPDATE t SET a = ?, b = b + 1`, it pairs
+ * `a` with `?`, and `b` with `b + 1`. Callers use the pairs to check or convert values according to their column's
+ * type. It works on tokens rather than a full parse, and leaves out whatever it cannot pair with certainty.
+ */
 import { isWord, nameOf, type Token } from "./tokens.js";
 
 export interface Assignment {
-  /** As written in the statement. */
+  /** The column's name as the statement spells it. */
   readonly column: string;
   readonly expression: readonly Token[];
 }
@@ -12,8 +16,8 @@ type Tokens = readonly Token[];
 const CLAUSES = ["FROM", "WHERE", "ON", "GROUP", "ORDER", "LIMIT", "UNION", "EXCEPT", "INTERSECT", "RETURNING"];
 
 /**
- * In the order of the text. `columnsOf` gives the columns of an INSERT that lists none. Values that pass through a subquery in FROM
- * or WITH are not followed.
+ * Returns the assignments in the order of the text. `columnsOf` supplies the columns for an INSERT without a column
+ * list. Values that pass through a subquery in FROM or WITH are not traced.
  */
 export function assignmentsOf(tokens: Tokens, columnsOf: (table: string) => readonly string[]): Assignment[] {
   let columns: readonly string[] = [];
@@ -36,7 +40,7 @@ function insertedColumns(
   return tokens[after]?.text === "(" ? namesAt(tokens, after + 1) : columnsOf(nameOf(tokens[nameAt]) ?? "");
 }
 
-/** `a = 1` or `(a, b) = (1, 2)`. */
+/** Parses one item of a SET clause, such as `a = 1` or `(a, b) = (1, 2)`. */
 function setOf(item: Tokens): Assignment[] {
   const equals = item.findIndex(({ text }) => text === "=");
   const value = item.slice(equals + (item[equals + 1]?.text === "=" ? 2 : 1));
@@ -46,7 +50,10 @@ function setOf(item: Tokens): Assignment[] {
   return paired(columns, isWord(value[1], "SELECT") ? selected(value, 2) : listAt(value, 1));
 }
 
-/** The results of a SELECT. One that may end with an alias without AS is left empty, since its end is not certain. */
+/**
+ * Returns the result expressions of a SELECT. An expression that ends in a name is returned empty, because the name
+ * could be an alias without AS.
+ */
 function selected(tokens: Tokens, at: number): Tokens[] {
   return listAt(tokens, isWord(tokens[at], "DISTINCT", "ALL") ? at + 1 : at).map((item) => {
     if (isWord(item.at(-2), "AS")) return item.slice(0, -2);
@@ -54,7 +61,7 @@ function selected(tokens: Tokens, at: number): Tokens[] {
   });
 }
 
-/** A `*` or a mistake makes the numbers differ. Then no pair is certain. */
+/** Pairs columns with expressions. Returns nothing if their numbers differ, because of a `*` or a mistake. */
 function paired(columns: readonly string[], expressions: readonly Tokens[]): Assignment[] {
   return columns.length === expressions.length
     ? columns.map((column, i) => ({ column, expression: expressions[i] ?? [] }))

@@ -1,6 +1,10 @@
 /**
- * Recognizes writes whose cost for each row is certain: one table, no subquery, and only cheap expressions. They may begin in the agent's
- * own thread, where `WriteCounter` counts how many rows they visit and how large these are.
+ * Decides whether a user's SQL transaction may start on the agent's main thread, where SQLite cannot be interrupted. A
+ * statement qualifies as cheap if its cost per row is bounded: it uses one table, no subquery, and only cheap
+ * expressions. `WriteCounter` then limits the number and size of the rows while the statement runs. Other transactions
+ * run in a separate process that can be killed.
+ *
+ * Cost is measured in copies: how many times a statement may copy one value for a row. For example, `a || a` makes two.
  */
 import { sizeOfValue, type SqlValue, type Statement } from "@patina/base";
 import { inside, itemsOf } from "./clauses.js";
@@ -11,22 +15,22 @@ import { type FindTarget, targetOf } from "./write-statement.js";
 
 type Tokens = readonly Token[];
 
-/** Beyond any of these limits a transaction is not refused: it runs in a process. */
+/** A transaction that exceeds any of the following limits is not rejected, but runs in a separate process. */
 const STATEMENT_CHARS_MAX = 64 << 10;
-/** Of all statements of a transaction that have to be compiled, or judged with their parameters. */
+/** The total length of a transaction's statements that have to be compiled, or analysed with their parameters. */
 const TRANSACTION_CHARS_MAX = 256 << 10;
-/** Lookups in an index. Those that find nothing visit no row, so only the text can bound them. */
+/** The most index lookups. A lookup that finds nothing visits no row, so it cannot be counted at run time. */
 const SEEKS_MAX = 10_000;
-/** Clauses of one statement, each of which gets a counter. */
+/** The most DO UPDATE clauses in one statement, each of which needs its own counting functions. */
 const UPSERTS_MAX = 8;
-/** The copies that a transaction makes of its parameters, its text and stored values. */
+/** The most bytes that a transaction may copy from its parameters, its text and stored values. */
 export const COPIED_BYTES_MAX = 32 << 20;
-/** Judgements that are remembered. Then all are forgotten. */
+/** The total length of the statements whose results are cached. The cache is cleared when it exceeds this. */
 const REMEMBERED_CHARS_MAX = 1 << 20;
 
 export class CheapWrites {
   readonly #find: FindTarget;
-  /** By text, the copies for any parameters. */
+  /** Caches each statement's number of copies, as far as it follows from the SQL text alone. */
   readonly #copies = new Map<string, number>();
   #rememberedChars = 0;
 
@@ -48,10 +52,12 @@ export class CheapWrites {
     return true;
   }
 
-  /** At most how many copies of a value the statement makes for one row. Infinity if its cost is not certain. */
+  /**
+   * Returns the most copies of one value that the statement makes per row, or Infinity if its cost has no known bound.
+   */
   copiesOf(statement: Statement): number {
     const copies = this.#copiesByText(statement.sql);
-    // A search is cheap if its pattern is short, which only the parameters may tell.
+    // A search such as `LIKE ?` is cheap if its pattern is short, so try again with the actual parameters.
     return copies === Infinity ? this.#judge(statement.sql, (tokens) => textsOf(tokens, statement)) : copies;
   }
 
@@ -73,7 +79,7 @@ export class CheapWrites {
       while (tokens.at(-1)?.text === ";") tokens.pop();
       return copiesOfWrite(tokens, this.#find, textsIn(tokens));
     } catch {
-      return Infinity; // The statement is wrong. Where it runs, it gets its error in its turn.
+      return Infinity; // The statement is invalid. Its error is reported when the separate process runs it.
     }
   }
 }
@@ -82,6 +88,7 @@ export function sizeOf({ sql, params }: Statement): number {
   return Object.values(params).reduce((sum: number, value) => sum + sizeOfValue(value), sql.length);
 }
 
+/** Returns a function that gives the text of a string literal, or of the value that is bound to a parameter. */
 function textsOf(tokens: Tokens, { params }: Statement): TextOf {
   const { numberOf } = numberParameters(tokens);
   const values = params as Readonly<Record<number | string, SqlValue>>;
@@ -104,7 +111,7 @@ function copiesOfWrite(tokens: Tokens, find: FindTarget, textOf: TextOf): number
     return copies > COPIES_MAX ? Infinity : copies;
   };
   if (!isWord(tokens[0], "INSERT", "REPLACE")) {
-    const copies = bounded(rest); // First, since it also limits the depth of the lists.
+    const copies = bounded(rest); // This must run before `seeksOf`, because it also limits the nesting depth.
     return copies === Infinity || seeksOf(rest.slice(indexOfWord(rest, "WHERE"))) > SEEKS_MAX ? Infinity : copies;
   }
   const body = rest.slice(indexOfWord(rest, "VALUES") + 1);
@@ -114,7 +121,10 @@ function copiesOfWrite(tokens: Tokens, find: FindTarget, textOf: TextOf): number
   return bounded(body.slice(0, upsertAt)) * bounded(upsert);
 }
 
-/** An index of several columns is searched for each combination of their values. SQLite makes a list of `a = 1 OR a = 2`, too. */
+/**
+ * Estimates a condition's index lookups. An index on several columns is searched once for each combination of the
+ * values in IN lists. SQLite also turns `a = 1 OR a = 2` into such a list.
+ */
 function seeksOf(condition: Tokens): number {
   return condition.reduce((seeks, token, at) => {
     if (isWord(token, "IN")) return seeks * Math.max(1, itemsOf(inside(condition, at + 1)).length);
@@ -122,7 +132,7 @@ function seeksOf(condition: Tokens): number {
   }, 1);
 }
 
-/** Outside of parentheses. The end if the word is not there. */
+/** Finds a keyword outside all parentheses. Returns the number of tokens if there is none. */
 function indexOfWord(tokens: Tokens, word: string): number {
   const at = tokens.findIndex((token) => token.depth === 0 && isWord(token, word));
   return at === -1 ? tokens.length : at;

@@ -1,9 +1,13 @@
-/** Takes lists and conditions apart. Nothing here checks their syntax. */
+/**
+ * Splits tokenised SQL into its parts, such as the items of a list, or the conditions that AND joins. The cost analysis
+ * of writes and the planner of live queries use these functions. They do not validate the syntax, which is left to
+ * SQLite.
+ */
 import { isWord, type Token } from "./tokens.js";
 
 type Tokens = readonly Token[];
 
-/** Splits outside of parentheses. */
+/** Splits the tokens at each separator that is not inside nested parentheses. */
 export function splitAt(tokens: Tokens, isSeparator: (token: Token) => boolean): Tokens[] {
   if (tokens.length === 0) return [];
   const pieces: Token[][] = [[]];
@@ -31,10 +35,14 @@ export function withoutParentheses(tokens: Tokens): Tokens {
   return isWrapped ? withoutParentheses(tokens.slice(1, -1)) : tokens;
 }
 
-/** Conditions that all hold wherever this one does. END may also be a column, so a condition with CASE stays whole. */
+/**
+ * Splits `a AND b AND c` into its conditions. A condition with a top-level OR is not split. Nor is one with CASE, whose
+ * extent is uncertain because END can also be a column's name.
+ */
 export function conjunctsOf(condition: Tokens): Tokens[] {
   const tokens = withoutParentheses(condition);
   if (tokens.some((token) => token.depth === tokens[0]?.depth && isWord(token, "OR", "CASE"))) return [tokens];
+  // The AND in `x BETWEEN a AND b` does not separate conditions.
   let betweens = 0;
   const pieces = splitAt(tokens, (token) => {
     if (isWord(token, "BETWEEN")) betweens++;

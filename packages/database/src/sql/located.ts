@@ -1,8 +1,14 @@
-/** Adds the line and the column to an error in one statement of a long SQL text. */
+/**
+ * Adds a line and a column to an error that concerns one statement of a longer SQL text. SQLite's messages give no
+ * position, so the schema parser uses this to point the user to the mistake in a schema file.
+ */
 import { AppError, placeOf } from "@patina/base";
 import type { Token } from "./tokens.js";
 
-/** The place is that of the token that SQLite quotes, if the statement has it only once, and the statement's start otherwise. */
+/**
+ * Runs `work`, and rethrows its error with a position. That is the position of the token which SQLite's message quotes,
+ * if the token occurs only once in the statement, and otherwise the statement's start.
+ */
 export function located<T>(sql: string, statement: readonly Token[], work: () => T): T {
   try {
     return work();

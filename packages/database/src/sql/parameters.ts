@@ -1,14 +1,15 @@
 /**
- * Numbers the parameters of a statement as SQLite does, and converts them for better-sqlite3. Its binding differs: it
- * takes a list for plain `?`, but only an object for `?1` and `:name`.
+ * Binds a user's parameter values to a statement by SQLite's own rules, in which every parameter has a number. A client
+ * can therefore pass a plain list for `?`, `?1` and `:name` alike. The list has to be converted, because better-sqlite3
+ * accepts a list only for plain `?`, and needs an object for the other forms.
  */
 import { AppError, type SqlValue, type Statement } from "@patina/base";
 import { type Token, tokenize } from "./tokens.js";
 
 export interface Parameters {
-  /** By number, the name as written, or the number itself for `?3`; undefined for a plain `?`. */
+  /** Maps each parameter's number to its name: `x` for `:x`, `3` for `?3`, and undefined for a plain `?`. */
   readonly names: ReadonlyMap<number, string | undefined>;
-  /** The highest number, so the length of a positional list. */
+  /** The highest parameter number, which is the length that a list of values must have. */
   readonly count: number;
   readonly numberOf: ReadonlyMap<Token, number>;
 }
@@ -25,9 +26,10 @@ export function numberParameters(tokens: readonly Token[]): Parameters {
     if (text !== "?" && !isNumbered && !/^[:@$]./.test(text)) {
       throw new AppError("sql-error", `${text} is not a parameter`, { hint: "Write ?, ?3 or :name." });
     }
-    const number = isNumbered
-      ? Number(text.slice(1))
-      : ((text === "?" ? undefined : numberByText.get(text)) ?? count + 1);
+    let number: number;
+    if (isNumbered) number = Number(text.slice(1));
+    else if (text === "?") number = count + 1;
+    else number = numberByText.get(text) ?? count + 1;
     if (text !== "?") numberByText.set(text, number);
     names.set(number, text === "?" ? undefined : text.slice(1));
     numberOf.set(token, number);
@@ -36,7 +38,7 @@ export function numberParameters(tokens: readonly Token[]): Parameters {
   return { names, count, numberOf };
 }
 
-/** Anything but a plain `?`. A match may be inside a string. */
+/** A quick test for parameters other than a plain `?`. It can also match inside a string, which is harmless. */
 const MAYBE_NAMED = /\?\d|[:@$]\w/;
 
 /**

@@ -1,8 +1,9 @@
 /**
- * Accepts a user's query only if it is exactly one SELECT (or VALUES), alone or after WITH.
+ * Checks that a user's query is exactly one SELECT or VALUES statement, optionally preceded by WITH.
  *
- * SQLite also calls BEGIN, ATTACH and PRAGMA "read-only". If they were accepted, a reader could stay on an old snapshot
- * for good. So the verb is checked here, and the compiled statement must be read-only too.
+ * SQLite's own read-only flag is not enough, because it is also set for BEGIN, ATTACH and PRAGMA. A user's BEGIN, for
+ * example, would leave the reader's connection on an old snapshot for ever. Callers must still check that flag on the
+ * compiled statement.
  */
 import { AppError } from "@patina/base";
 import { isWord, type Token, tokenize } from "./tokens.js";

@@ -1,4 +1,8 @@
-/** Names that are reserved for the engine. Users may read such tables, but not write them or use such names. */
+/**
+ * Protects the tables and columns that Patina and SQLite use internally, whose names begin with `_patina_` or
+ * `sqlite_`. Users may read such tables, but may not write to them or use such names in a schema. Otherwise a user's
+ * SQL could, for example, overwrite the timestamps on which replication depends.
+ */
 import { AppError } from "@patina/base";
 import { isWord, type Token } from "./tokens.js";
 
@@ -9,7 +13,7 @@ export function isReserved(name: string): boolean {
   return lower.startsWith(RESERVED_PREFIX) || lower.startsWith("sqlite_");
 }
 
-/** Refuses a statement that names an engine table or column anywhere, quoted or not. */
+/** Throws `sql-not-allowed` if a statement mentions a reserved name anywhere, whether quoted or not. */
 export function refuseReserved(tokens: readonly Token[]): void {
   const places = new Places();
   tokens.forEach((token, at) => {
@@ -24,8 +28,8 @@ export function refuseReserved(tokens: readonly Token[]): void {
 }
 
 /**
- * Finds strings that can only be values. SQLite accepts a string wherever a name may be, as in `INSERT INTO
- * 'sqlite_master'`. It is certainly a value after an equals sign, and alone between the commas of a VALUES row.
+ * Tells string values from strings that may be names. SQLite accepts a string in place of a name, as in `INSERT INTO
+ * 'sqlite_master'`. A string is certainly a value if it follows an equals sign, or is a whole item in a VALUES row.
  */
 class Places {
   /** For each open parenthesis, whether it holds a row of VALUES. */

@@ -1,4 +1,7 @@
-/** Keeps the rows of tokens from callers who may not list tokens. */
+/**
+ * Prevents clients from reading the token table through SQL. Listing tokens requires the permission `operate`, so the
+ * queries and live queries of all other clients are checked here before they run.
+ */
 import { AppError } from "@patina/base";
 import { RESERVED_PREFIX } from "./reserved.js";
 import { eachToken, foldName, nameOf, type Token } from "./tokens.js";
@@ -10,8 +13,9 @@ const SECRET = new Set(
 const MAYBE_SECRET = new RegExp(RESERVED_PREFIX, "i");
 
 /**
- * Throws `right-missing` if the SQL names such a table. SQLite reads no table that a statement does not name, unless an operator has
- * put it into a view. A string may stand for a name, except after an equals sign.
+ * Throws `right-missing` if the SQL names a table that can hold tokens. Checking names is enough, because SQLite reads
+ * only the tables that a statement names, unless an operator has put one into a view. Strings are checked too, because
+ * SQLite accepts them as names, except after an equals sign.
  */
 export function refuseSecrets(sql: string): void {
   if (!MAYBE_SECRET.test(sql)) return;

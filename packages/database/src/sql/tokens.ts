@@ -1,6 +1,7 @@
 /**
- * Splits SQL into tokens like SQLite's own tokenizer (tokenize.c): enough to find a statement's verb, target table and
- * clauses without guessing inside strings or comments. SQLite still compiles everything that passes.
+ * Splits SQL into tokens in the same way as SQLite's own tokenizer (tokenize.c). Patina uses the tokens to find a
+ * statement's verb, target table and clauses, without being misled by the contents of strings or comments. This is not
+ * a parser: SQLite still compiles and validates every statement.
  */
 import { AppError, placeOf } from "@patina/base";
 
@@ -8,13 +9,13 @@ export type TokenKind = "word" | "quoted" | "string" | "number" | "blob" | "para
 
 export interface Token {
   readonly kind: TokenKind;
-  /** As written. */
+  /** The token exactly as it appears in the SQL. */
   readonly text: string;
   /** A word in upper case, a quoted name or string without its quotes, anything else as written. */
   readonly value: string;
   readonly start: number;
   readonly end: number;
-  /** Open parentheses around the token. A parenthesis itself has the depth outside it. */
+  /** The number of parentheses that enclose the token. A parenthesis does not count itself. */
   readonly depth: number;
 }
 
@@ -77,7 +78,7 @@ export function nameOf(token: Token | undefined): string | undefined {
   return token.kind === "quoted" || token.kind === "string" ? token.value : undefined;
 }
 
-/** Names that SQLite takes for the same have the same result: it ignores the case of ASCII letters only. */
+/** Normalises a name for comparison. Like SQLite, it ignores the case of ASCII letters only. */
 export function foldName(name: string): string {
   return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }

@@ -1,13 +1,15 @@
 /**
- * Rewrites a user's INSERT, UPDATE or DELETE for the table that holds the rows.
+ * Validates a user's INSERT, UPDATE or DELETE, and redirects it to the table that really holds the rows.
  *
- * Users see the view `machines` with exactly the columns of their schema. Its rows are in `_patina_rows_machines`,
- * which also has the clock columns. A view cannot be the target of an upsert, so the statement's target is replaced:
+ * What users see as the table `machines` is a view with exactly the columns of their schema. The rows are in
+ * `_patina_rows_machines`, which has extra columns for each row's timestamp and hash. A view cannot be the target of an
+ * upsert, so the statement's target is replaced:
  *
  *   INSERT INTO machines VALUES (…) ON CONFLICT …
  *   INSERT INTO "_patina_rows_machines" AS "machines" ("id", "app", …) VALUES (…) ON CONFLICT …
  *
- * The alias keeps qualified names valid, and the column list keeps an INSERT without one valid.
+ * The alias keeps qualified names such as `machines.id` valid. The column list is added if the INSERT has none, because
+ * SQLite would otherwise expect values for the extra columns.
  */
 import { AppError } from "@patina/base";
 import { refuseReserved } from "./reserved.js";

@@ -1,6 +1,7 @@
 /**
- * Removes the engine's temporary triggers and tables from a connection. They refer to tables by name, so a schema
- * change would break them.
+ * Drops the temporary triggers and tables that Patina has created on a connection, such as the triggers that capture
+ * users' writes. They refer to tables and columns by name, so a schema change would break them. They are recreated when
+ * they are next needed.
  */
 import type { Database } from "@patina/sqlite";
 import { quoteName } from "../sql/tokens.js";

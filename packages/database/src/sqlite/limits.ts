@@ -1,4 +1,7 @@
-/** Limits of a store. Each is checked before anything is written, and has an error of its own. */
+/**
+ * The size limits of an agent's database, and their defaults. They bound the memory, the disk space and the time that
+ * writes can use. A write that exceeds a limit is rejected with a specific error, before anything is committed.
+ */
 export interface StoreLimits {
   /** Rows per transaction. Larger loads must be split, because peers apply a version in one go and must not stall. */
   readonly transactionRowsMax: number;
@@ -10,7 +13,7 @@ export interface StoreLimits {
   readonly sqlBytesMax: number;
   /** SQLite's own limit (SQLITE_MAX_VARIABLE_NUMBER). */
   readonly parametersMax: number;
-  /** Prepared statements per connection. The least recently used go first. */
+  /** Cached prepared statements per connection. The least recently used are evicted first. */
   readonly statementsCachedMax: number;
   /** Bytes of recent changes that are kept in memory for peers. Older changes are read back from the rows. */
   readonly recentBytesMax: number;
@@ -22,16 +25,16 @@ export interface StoreLimits {
   /** The largest size of the file in pages, by default SQLite's limit. Beyond it a write fails as on a full disk. */
   readonly pagesMax: number;
   /**
-   * Bytes of quarantined changes. If the quarantine is full, a change that cannot be applied is not held. Its origin
-   * waits there, and the change is fetched again until there is room. Other origins go on, and nothing is lost.
+   * The total size of the quarantine. When it is full, a change that cannot be applied is fetched again until there is
+   * room, and later changes from the same origin wait. Other origins are not affected, and nothing is lost.
    */
   readonly quarantineBytesMax: number;
   /**
-   * Tombstones to keep. Beyond that, the oldest go that every member knows, so copies from older checkpoints may be too
-   * old to start from. Tombstones that some member may still need always stay.
+   * The number of tombstones above which the oldest are purged early, which can make older checkpoints too old to start
+   * from. A tombstone that some member may still need is never purged.
    */
   readonly deletionsKeptMax: number;
-  /** Records of fenced writes, and of doubtful rows. Beyond that the oldest go. */
+  /** How many ownership conflicts of each kind are kept on record. The oldest are deleted first. */
   readonly conflictsKeptMax: number;
 }
 

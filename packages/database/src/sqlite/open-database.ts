@@ -1,15 +1,19 @@
-/** Opens the store's connections, with the settings that durability and limits depend on. */
+/**
+ * Opens the two SQLite connections of an agent's database: one for users' SQL, and one for all other work. Both get the
+ * same settings, such as write-ahead logging, the cache size and the file's size limit. The files are also made
+ * inaccessible to other users of the host.
+ */
 import { chmodSync, statSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import type { StoreLimits } from "./limits.js";
 
 /**
- * For a new file; an existing one keeps its own, and every release reads any. A lone change writes four pages however little it changes in
- * each, so their size decides what a worker's disk takes.
+ * The page size of a new file. An existing file keeps its page size, and every release can read any size. Even the
+ * smallest change writes four whole pages, so small pages reduce the load on a worker's disk.
  */
 const PAGE_BYTES = 2048;
-/** SQLite's page cache per connection. It holds all of a region with a hundred thousand rows. */
+/** SQLite's page cache per connection, which is large enough for a region with a hundred thousand rows. */
 const CACHE_KIB = 64 << 10;
 
 /** Throws `store-failed` if the file cannot be opened or is not SQLite's. */
@@ -34,7 +38,10 @@ function openDatabase(path: string, { pagesMax }: StoreLimits, walAutocheckpoint
   }
 }
 
-/** Files of earlier releases are readable for every user. SQLite gives a new log the mode of its database. */
+/**
+ * Removes other users' access, because earlier releases created world-readable files. A write-ahead log that SQLite
+ * creates later inherits the database's mode.
+ */
 function closeToOthers(path: string): void {
   for (const file of [path, `${path}-wal`, `${path}-shm`]) {
     const stats = statSync(file, { throwIfNoEntry: false });

@@ -1,4 +1,7 @@
-/** A statement for several connections, compiled on each at its first use. */
+/**
+ * An SQL statement that can be declared once, typically as a module constant, and run on any connection. A prepared
+ * statement belongs to a single connection, so this class prepares and caches one for each connection on first use.
+ */
 import type { Database, PreparedStatement } from "@patina/sqlite";
 
 export class SharedStatement {

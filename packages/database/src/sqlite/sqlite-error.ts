@@ -1,4 +1,8 @@
-/** Sorts SQLite's errors: the caller's mistake, a reason to retry, or a file that can no longer take writes. */
+/**
+ * Converts SQLite's errors to Patina's error codes, which tell the caller what to do. `sql-error` is a mistake in the
+ * user's statement, `store-busy` is a temporary failure that is worth a retry, and `store-failed` means that the
+ * database can no longer be written. In these codes, "store" means the agent's database.
+ */
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { RESERVED_PREFIX } from "../sql/reserved.js";
@@ -8,26 +12,28 @@ const NO_MEMORY = /^SQLITE_(NOMEM|IOERR_NOMEM)/;
 const OF_DISK = /^SQLITE_(FULL|IOERR|READONLY|CANTOPEN)/;
 
 /**
- * How the disk has failed. With `full`, a commit found no room for its last page, so it is certainly undone. With `doubtful`, the file
- * may have more or less than its connections believe: a sync may have lost pages, or a refused commit may be complete in the log.
+ * How the disk has failed:
+ * - `full`: a commit ran out of space before its last page, so it has certainly been rolled back.
+ * - `doubtful`: the file may contain more or less than the open connections assume. A failed sync may have lost pages,
+ *   or a commit that reported an error may be complete in the write-ahead log.
  */
 export type DiskTrouble = "full" | "doubtful";
 
-/** Undefined for a damaged file, and for every error that a working disk would not end. */
+/** Classifies a disk failure. Returns undefined for errors that fixing the disk would not cure, such as corruption. */
 export function troubleOf({ cause }: AppError): DiskTrouble | undefined {
   if (!(cause instanceof Database.SqliteError) || !OF_DISK.test(cause.code)) return undefined;
   return cause.code === "SQLITE_FULL" ? "full" : "doubtful";
 }
 
 /**
- * Disk full, I/O error, corruption, read-only file, no memory: the whole transaction has failed. After all of these but
- * the last, no further write can be promised.
+ * Whether the error fails the whole transaction: a full disk, an I/O error, corruption, a read-only file, or lack of
+ * memory. Except for lack of memory, these also make later writes unreliable.
  */
 export function isFatal(thrown: unknown): boolean {
   return thrown instanceof Database.SqliteError && FATAL.test(thrown.code);
 }
 
-/** There was no memory. The transaction is undone, and the file is intact. */
+/** Treats lack of memory as temporary, because the transaction is rolled back and the file is intact. */
 function noMemoryError(thrown: unknown): AppError | undefined {
   if (!(thrown instanceof Database.SqliteError) || !NO_MEMORY.test(thrown.code)) return undefined;
   return new AppError("store-busy", "the database ran out of memory", {

@@ -1,8 +1,11 @@
-/** Bounds the text of statements that the agent keeps or takes apart. */
+/**
+ * Limits the length of a user's SQL text. The agent checks this before it tokenises, compiles or caches a statement,
+ * because each of these takes many times the memory of the text itself.
+ */
 import { AppError } from "@patina/base";
 import { defaultStoreLimits } from "./limits.js";
 
-/** Throws `bad-request`. */
+/** Throws `bad-request` if the text is longer than `bytesMax` bytes. */
 export function assertShortSql(sql: string, bytesMax = defaultStoreLimits.sqlBytesMax): void {
   const bytes = Buffer.byteLength(sql);
   if (bytes <= bytesMax) return;

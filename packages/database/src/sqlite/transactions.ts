@@ -1,8 +1,9 @@
 /**
- * Transactions of one connection. If one fails, objects that mirror the database in memory are reloaded from disk.
+ * Runs transactions and savepoints on one SQLite connection. It also keeps the in-memory mirrors of tables, such as the
+ * digest, consistent with the file: they are written before each commit, and reloaded after a rollback.
  *
- * Each transaction has its own durability. FULL syncs the write-ahead log before it returns, and with it all earlier
- * NORMAL transactions.
+ * Each transaction chooses its own durability. A FULL transaction syncs the write-ahead log before it returns, which
+ * also makes all earlier NORMAL transactions durable.
  */
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { SharedStatement } from "./shared-statement.js";
@@ -29,7 +30,7 @@ export function totalChanges(db: Database): number {
   return TOTAL_CHANGES.on(db).get() as number;
 }
 
-/** A part failed that cannot be undone alone, because it has no savepoint. The whole work must run again. */
+/** Signals that a step of `runOptimistically` failed without a savepoint, so the whole transaction must run again. */
 class PartFailed extends Error {}
 
 export class Transactions {
@@ -92,8 +93,9 @@ export class Transactions {
   }
 
   /**
-   * Like `run`, for work whose parts (`inSavepoint`) hardly ever fail. Savepoints take a tenth of a small write, so the
-   * work runs without them first. If a part fails, the work runs again with savepoints, so it must be repeatable.
+   * Like `run`, for work whose `inSavepoint` steps hardly ever fail. Savepoints cost a tenth of a small write's time,
+   * so the work first runs without them. If a step fails, the work is rolled back and runs again with savepoints, so it
+   * must be repeatable.
    */
   runOptimistically<T>(durability: Durability, work: (db: Database) => T): T {
     this.#hasSavepoints = false;
@@ -107,7 +109,10 @@ export class Transactions {
     return this.run(durability, work);
   }
 
-  /** Keeps all of `work` or nothing, while the transaction goes on. Throws what `work` throws; see `isOverWith`. */
+  /**
+   * Runs `work` atomically within the current transaction, and rethrows its error. Use `isAbortedBy` to find out
+   * whether the transaction can continue after that error.
+   */
   inSavepoint<T>(work: (db: Database) => T): T {
     if (!this.#hasSavepoints) return this.#withoutSavepoint(work);
     this.#savepoint.run();

@@ -1,14 +1,15 @@
 /**
- * Refuses writes after the file has failed. After a full disk they may resume. After any other failure the file's contents are certain
- * again only once it was reopened. Also refuses writes while the write-ahead log is too long.
+ * Wraps access to the database file, and rejects all further writes once the file has failed. After a full disk, writes
+ * can resume when there is room again. After any other failure, the file's contents are uncertain until it has been
+ * reopened. The guard also rejects writes temporarily while the write-ahead log is too large.
  */
 import { statSync } from "node:fs";
 import { AppError } from "@patina/base";
 import { type DiskTrouble, transactionError, troubleOf } from "./sqlite-error.js";
 
 /**
- * Checking the log's length takes a tenth as long as a small remote change. Far from the limit, one check serves many
- * writes.
+ * While the write-ahead log is far below its limit, its size is checked only once per this many writes. A check costs a
+ * tenth of the time of a small replicated change.
  */
 const WRITES_PER_LOOK = 16;
 
@@ -33,7 +34,9 @@ export class WriteGuard {
     return this.#failure?.error;
   }
 
-  /** Whether this error is one of the disk, so that the rows are still good to read. */
+  /**
+   * Whether the error is caused by the current disk failure rather than by corruption, so that reads are still safe.
+   */
   isOfDisk(error: AppError): boolean {
     return this.trouble !== undefined && (error === this.failure || troubleOf(error) !== undefined);
   }
@@ -43,7 +46,9 @@ export class WriteGuard {
     this.#failure = { error, trouble: "doubtful" };
   }
 
-  /** Lets writes try again after a full disk. False if there was none, or another failure as well. */
+  /**
+   * Allows writes again after a full disk. Returns false if the disk was not full, or has also failed in another way.
+   */
   resume(): boolean {
     if (this.trouble !== "full") return false;
     this.#failure = undefined;
@@ -63,13 +68,14 @@ export class WriteGuard {
       return work();
     } catch (thrown) {
       const error = transactionError(thrown);
+      // The first failure is kept, except that a full disk can be superseded by a more serious failure.
       const isNews = this.#failure === undefined || this.trouble === "full";
       if (error.code === "store-failed" && isNews) this.#failure = { error, trouble: troubleOf(error) };
       throw error;
     }
   }
 
-  /** A reader that never ends keeps the log from being reset, and the log would fill the disk. */
+  /** A read transaction that stays open prevents SQLite from resetting the log, which would then fill the disk. */
   #checkWal(): void {
     if (this.#writesToLook-- > 0) return;
     const bytes = statSync(this.#walPath, { throwIfNoEntry: false })?.size ?? 0;

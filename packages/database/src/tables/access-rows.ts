@@ -1,4 +1,8 @@
-/** Reads and writes the records in the table of tokens, by their declared kinds. */
+/**
+ * Reads access-control records, such as revocations and join tokens, and builds the writes that store or delete them.
+ * These records share the replicated token table, where the column `hash` holds their details as JSON. Each function
+ * takes one of the kinds that `records/access-records.ts` declares.
+ */
 import type { RowWrite, SqlValue } from "@patina/base";
 import { ACCESS_RECORDS, type AccessKind } from "../records/access-records.js";
 import { RECORD_TABLES } from "../records/cluster-records.js";
@@ -9,7 +13,7 @@ interface Reader {
   read(sql: string, params?: readonly SqlValue[]): readonly (readonly unknown[])[];
 }
 
-/** Undefined if there is none, or its details do not fit the schema. */
+/** Returns a record's details, or undefined if the record is missing or malformed. */
 export function readRecord<T>(
   store: Reader,
   { table, key, details }: AccessKind<T>,
@@ -19,7 +23,7 @@ export function readRecord<T>(
   return row && details.decode(String(row[0]));
 }
 
-/** The records of a kind whose keys begin with `first`, each with the parts of its key. Undefined details do not fit the schema. */
+/** Lists the records whose keys begin with the parts `first`. `details` is undefined for a malformed record. */
 export function readRecords<T>(
   store: Reader,
   { table, key, details }: AccessKind<T>,
@@ -32,7 +36,7 @@ export function readRecords<T>(
   });
 }
 
-/** The valid records of a kind whose key has one part, by that part. */
+/** Returns all valid records of a kind whose key has a single part, keyed by that part. */
 export function recordsById<T>(store: Reader, kind: AccessKind<T>): Map<string, T> {
   const all = readRecords(store, kind);
   return new Map(
@@ -55,7 +59,10 @@ export function recordDeletion({ table, key }: Pick<RecordKind, "table" | "key">
   return { table, values: { [key.column]: key.of(...parts) }, deleted: true };
 }
 
-/** The rows `credential, atMs, origin` of the revocations of hosts. Commands also send it to agents of earlier releases. */
+/**
+ * A query for the revocations of hosts, which returns `credential, atMs, origin`. Commands also send it to agents of
+ * earlier releases.
+ */
 export const HOST_REVOCATIONS = `SELECT substr(id, ${ACCESS_RECORDS.revocation.key.of("").length + 1}), json_extract(hash, '$.at'), origin
   FROM ${rowsTable(RECORD_TABLES.tokens)} JOIN _patina_origins ON idx = _patina_origin
   WHERE id GLOB '${ACCESS_RECORDS.revocation.key.of("host:*")}' AND json_valid(hash)`;

@@ -1,12 +1,14 @@
 /**
- * Column affinity: how SQLite converts a value when it stores it (https://sqlite.org/datatype3.html, §3). A value that
- * needs no conversion can be compared and hashed before it is written. Any other must be written first and read back.
+ * Predicts whether SQLite will convert a value when it stores it, for example the text '5' in an INTEGER column. This
+ * depends on the column's affinity (https://sqlite.org/datatype3.html, §3). A row's hash must cover the values as they
+ * are stored. A value that needs no conversion can be compared and hashed directly, while any other must first be
+ * written and read back.
  */
 import type { SqlValue } from "@patina/base";
 
 export type Affinity = "integer" | "text" | "blob" | "real" | "numeric";
 
-/** Follows from the declared type, in the order of SQLite's rules. `ANY` is a type of its own only in STRICT tables. */
+/** Derives the affinity from a declared type by SQLite's rules. `ANY` has a special meaning only in STRICT tables. */
 export function affinityOf(type: string, isStrict: boolean): Affinity {
   const upper = type.toUpperCase();
   if (upper.includes("INT")) return "integer";
@@ -34,7 +36,7 @@ function isConverted(value: SqlValue): boolean {
   return typeof value === "number" && (Object.is(value, -0) || Number.isNaN(value));
 }
 
-/** Whether value and type are the same: 1 and 1.0 differ, equal bytes do not. */
+/** Compares both value and type. The integer 1 differs from the real 1.0, and blobs are compared by content. */
 export function isSameValue(a: SqlValue, b: SqlValue): boolean {
   if (a instanceof Uint8Array) return b instanceof Uint8Array && Buffer.compare(a, b) === 0;
   return Object.is(a, b);

@@ -1,14 +1,14 @@
 /**
- * What members know about checkpoints without asking the object store: the latest of each level, and the latest that
- * was verified by a restore. From these notes they see that a period has its checkpoint, or that the object store has
- * lost one.
+ * A replicated table that tells all members about the cluster's checkpoints without a request to the object store. It
+ * records the latest checkpoint of each level (full or incremental), and the latest one that passed a test restore.
+ * Members use it to see that a due checkpoint has already been taken, or that the object store has lost one.
  */
 import { must, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
-/** Only the engine writes these rows. Users may not name the table. */
+/** A system table, which users cannot write to. */
 export const CHECKPOINTS_TABLE: TableSchema = must(
   parseSchema(
     `CREATE TABLE _patina_checkpoints (
@@ -21,7 +21,9 @@ export const CHECKPOINTS_TABLE: TableSchema = must(
 );
 
 export interface CheckpointNote {
-  /** `base`, `d2`, `d1`, `d0`, or `verified`. */
+  /**
+   * `base` for a full checkpoint, `d2`, `d1` or `d0` for a level of deltas, or `verified` for the last test restore.
+   */
   readonly level: string;
   /** The manifest's id. For `verified`, that of the restored base. */
   readonly manifest: string;

@@ -1,6 +1,7 @@
 /**
- * What a declared type means to the person who wrote it. SQLite looks only for a few letters in the name, so it takes STRING, UUID
- * and JSON for numeric types, and POINT for an integer.
+ * Works out what the author of a schema meant by a column's declared type, and warns if SQLite will behave differently.
+ * SQLite only looks for a few substrings in a type's name, so it treats STRING, UUID and JSON as numeric, and POINT as
+ * an integer. The resulting kind decides how users' values for the column are validated (see `column-value.ts`).
  */
 import type { Column } from "./schema.js";
 
@@ -29,9 +30,9 @@ export function kindOf({ type, affinity }: Pick<Column, "type" | "affinity">): C
   return /DATE|TIME|YEAR/.test(type) ? "time" : "other";
 }
 
-/** Undefined if the type does what its name says. */
+/** Returns a warning for the schema plan, or undefined if the type behaves as its name suggests. */
 export function typeWarning(table: string, column: Column): string | undefined {
-  // Text that was copied from a web page has such spaces, and SQLite reads `n INTEGER` as one name then.
+  // Text copied from a web page can contain no-break spaces, which make SQLite read `n INTEGER` as a single name.
   if (/[^\S ]/.test(column.name + column.type.replace(/[\t\r\n]/g, ""))) {
     return `${table}.${column.name}: a no-break or other special space joins two words; write a plain space`;
   }

@@ -1,6 +1,7 @@
 /**
- * The one rule by which a user's value becomes a value of its column, whether it comes from a file, an object or a parameter. A
- * value keeps its meaning, or it is refused. SQLite alone would store "four" among integers, and the id 5e1234 as infinity.
+ * Converts a user's value to the type of its column, and rejects the value if that would change its meaning. The same
+ * conversion applies to imported files, JSON objects and SQL parameters. Without it, SQLite would store "four" in an
+ * INTEGER column, and turn the id 5e1234 into infinity.
  */
 import {
   AppError,
@@ -28,7 +29,8 @@ export function columnValue(column: TypedColumn, value: SqlValue): SqlValue {
   const { kind } = column;
   if (value === null || kind === "any" || kind === "blob") return value;
   if (value instanceof Uint8Array) {
-    // JSON has no bytes, so they are sent as a list of small numbers. For text, such a list is a list like any other.
+    // JSON has no type for bytes, so a list of small numbers arrives here as bytes. Unless the column may hold bytes,
+    // the user meant an ordinary list, so it is turned back into JSON text.
     return kind === "other" ? value : columnValue(column, `[${value.join(",")}]`);
   }
   switch (kind) {
@@ -78,14 +80,16 @@ function integerOf(column: TypedColumn, text: string): bigint {
 }
 
 function booleanOf(column: TypedColumn, text: string): bigint {
-  const integer = TRUE.test(text) ? 1n : FALSE.test(text) ? 0n : exactInteger(text);
+  if (TRUE.test(text)) return 1n;
+  if (FALSE.test(text)) return 0n;
+  const integer = exactInteger(text);
   if (integer === 0n || integer === 1n) return integer;
   throw refusal(column, text, "neither true nor false", "Write true, t, yes, y, on or 1, or their opposites.");
 }
 
 function realOf(column: TypedColumn, text: string): number {
   const real = Number(text);
-  // Answers spell infinity in one way, so that a row that was read can be written back.
+  // The API's own spelling of infinity is accepted, so that a row which was read can be written back.
   if (exactReal(text) !== undefined || valueToJson(real) === text) return real;
   if (!Number.isFinite(real)) throw refusal(column, text, "which is too large for a number", AS_TEXT);
   throw refusal(column, text, `which would be rounded to ${real}`, "Round it, or use a TEXT column.");

@@ -1,29 +1,31 @@
 /**
- * The record of who did what: one row when an operation begins, and one for how it has ended. Several agents may serve one operation, and then
- * write the same rows. Each outcome has its own row, so a late failure never replaces a success.
+ * Reads and writes the cluster's event log, which records who performed which operation. An event has one row for the
+ * operation's start and one for its outcome, both stored in the replicated members table. If several agents serve the
+ * same operation, they write the same rows. Each kind of outcome has a separate row, so a late failure never replaces a
+ * success.
  */
 import type { RowWrite, SqlValue } from "@patina/base";
 import { type EventDetails, eventField as field, MEMBER_RECORDS } from "../records/cluster-records.js";
 import { rowsTable } from "./layout.js";
 import { MEMBERS_TABLE_NAME } from "./members.js";
 
-/** The first one counts if an operation has several. */
+/** The possible outcomes. If an operation has several, the one that comes first in this list is reported. */
 export const EVENT_OUTCOMES = ["done", "failed", "interrupted"] as const;
 
-/** The events that a cluster keeps. Beyond that, the caller who has the most events of one action loses the oldest. */
+/** How many events a cluster keeps. `surplusEvents` chooses which ones to delete. */
 export const EVENTS_MAX = 2000;
-/** After a partition the record may be twice as long. Each new event then shortens it by this much. */
+/** The most events that one new event displaces. After a network partition, the log can be twice its normal size. */
 const DROPPED_AT_ONCE_MAX = 50;
 
 export interface EventStart {
-  /** Hex digits, or a name that all agents derive. */
+  /** Identifies the event: either hex digits, or a name that every agent derives in the same way. */
   readonly key: string;
   readonly atMs: number;
   readonly action: string;
   readonly subject: string;
   /** The credential, `anonymous`, or `patina`. */
   readonly by: string;
-  /** The account and host that ran the command, as the command tells. */
+  /** The account and the host that ran the command, as reported by the command itself. */
   readonly user?: string | undefined;
   readonly from?: string | undefined;
   readonly agent?: string | undefined;
@@ -53,9 +55,10 @@ const ROWS = rowsTable(MEMBERS_TABLE_NAME);
 const STARTS = `FROM ${ROWS} WHERE ${START.key.sql}`;
 const ENDS = `SELECT node, db FROM ${ROWS} WHERE node > ? AND node < ?`;
 
-/** All rows of the record and of outages, for a restore, which carries them into the next generation with `eventRow`. */
+/** Selects all rows of events and outages. A restore carries them into the next generation with `eventRow`. */
 export const EVENT_ROWS = `SELECT node, db FROM ${ROWS} WHERE ${START.key.sql} OR ${END.key.sql} OR ${OUTAGE.key.sql}`;
 
+/** Builds a row of the members table. It is flagged as evicted, so that no release counts it as a member. */
 export function eventRow(id: string, details: string): RowWrite {
   return { table: MEMBERS_TABLE_NAME, values: { node: id, db: details, evicted: 1n } };
 }
@@ -68,7 +71,7 @@ export function eventEndRow(key: string, { outcome, atMs, ...texts }: EventEnd):
   return eventRow(END.key.of(key, outcome), END.details.encode({ atMs, texts }));
 }
 
-/** The newest first. */
+/** Returns the matching events, newest first. */
 export function readEvents(read: Read, { sinceMs, action, limit }: EventFilter): StoredEvent[] {
   const sql = `SELECT node, db ${STARTS} AND ${field("atMs")} >= ? AND coalesce(${field("action")} = ?, 1)
     ORDER BY ${field("atMs")} DESC, node LIMIT ?`;
@@ -80,11 +83,14 @@ export function readEvent(read: Read, key: string): StoredEvent | undefined {
   return row && eventIn(read, row);
 }
 
-/** The deletions that make room for one more event. A caller who floods the record therefore pushes out only its own events. */
+/**
+ * Returns the deletions that make room for one more event. Events are grouped by caller and action, and the largest
+ * group loses its oldest events. A caller who floods the log therefore displaces only its own events.
+ */
 export function surplusEvents(read: Read): RowWrite[] {
   const surplus = Math.min(Number(read(`SELECT count(*) ${STARTS}`)[0]?.[0]) + 1 - EVENTS_MAX, DROPPED_AT_ONCE_MAX);
   if (surplus <= 0) return [];
-  // The highest places belong to the oldest events of the largest groups.
+  // Each group is numbered from its newest event, so the highest numbers are the oldest events of the largest groups.
   const place = `row_number() OVER (PARTITION BY ${field("by")}, ${field("action")} ORDER BY ${field("atMs")} DESC, node)`;
   const sql = `SELECT node FROM (SELECT node, ${field("atMs")} AS at, ${place} AS place ${STARTS}) ORDER BY place DESC, at LIMIT ?`;
   return read(sql, [surplus])

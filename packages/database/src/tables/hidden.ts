@@ -1,6 +1,7 @@
 /**
- * Hidden tables and columns: the schema no longer has them, but the file keeps their data. Users cannot see or write
- * them.
+ * Keeps track of hidden tables and columns. When a table or column is removed from the schema, it is only hidden: users
+ * can no longer see or write it, but its data stays until `patina schema drop` erases it. The table `_patina_hidden`
+ * keeps the last definitions, so that the data can still be read and replicated.
  */
 import { must } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -17,7 +18,10 @@ interface Hidden {
   readonly definition: string;
 }
 
-/** With `isAside`, the column itself is gone from the table, and its values are among the unknown columns. */
+/**
+ * Records a column as hidden, or a whole table if `column` is empty. `isAside` means that the column was removed from
+ * the SQLite table, and that its values are stored as unknown columns.
+ */
 export function hide(
   db: Database,
   table: string,
@@ -32,7 +36,7 @@ export function unhide(db: Database, table: string, column: string): void {
   db.prepare("DELETE FROM _patina_hidden WHERE tbl = ? AND name = ?").run(table, column);
 }
 
-/** Replaces the definition of a column that is no longer in its table. */
+/** Stored in place of the definition of a column that is no longer in its table. */
 const ASIDE = "";
 
 /** A hidden table with its last definition. */
@@ -54,7 +58,7 @@ export function hiddenColumns(db: Database, { name: table, options }: TableSchem
 export interface HiddenName {
   /** A table, or `table.column`. */
   readonly name: string;
-  /** False for names with a comma or a point, which separate the names in a list of drops. */
+  /** False if the name contains a comma or a dot, because the list of dropped names uses these as separators. */
   readonly isDroppable: boolean;
 }
 
@@ -64,7 +68,7 @@ export function hiddenNames(db: Database): HiddenName[] {
   });
 }
 
-/** All replicated tables in the file: the schema's, hidden ones, and the engine's own. */
+/** Returns all replicated tables in the file: the system tables, the schema's tables, and hidden tables. */
 export function tablesOf(db: Database, schema: Schema): Table[] {
   const hidden = hiddenIn(db).filter(({ name }) => name === "");
   return [

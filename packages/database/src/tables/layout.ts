@@ -1,23 +1,24 @@
 /**
- * The tables of a database file.
+ * Defines the layout of an agent's SQLite file, and the `Table` description from which SQL statements are built. In the
+ * list below, `machines` stands for any user table. An origin is a writer, and a version is one of its transactions.
  *
- *   machines                  view: exactly the user's columns, for every reader and for the sqlite3 command line
- *   _patina_rows_machines     the rows: the user's columns, then the clock (epoch, hlc, origin, version) and the row's hash
- *   _patina_tombstones        clocks of deleted rows, apart, so that users' queries and indexes never see them
- *   _patina_log               per version, the keys of the rows that it wrote, to read versions back for peers
- *   _patina_origins           every known writer with its held versions
- *   _patina_links             the hash chain of this node's latest versions, which exposes a second copy of the database
- *   _patina_digests           per table, the sums of its rows' hashes by bucket
+ *   machines                  a view with exactly the user's columns, for all readers, including the sqlite3 shell
+ *   _patina_rows_machines     the rows: the user's columns, the timestamp (epoch, hlc, origin, version) and a hash
+ *   _patina_tombstones        the timestamps of deleted rows, kept apart from users' queries and indexes
+ *   _patina_log               the keys that each version wrote, for rebuilding versions that peers have missed
+ *   _patina_origins           every known origin, with the versions that this database has applied
+ *   _patina_links             the hash chain of this node's latest versions, which detects a cloned database
+ *   _patina_digests           the sums of each table's row hashes, by bucket
  *   _patina_quarantine        changes that could not be applied, with the reason
- *   _patina_closed            per origin, the last version that counts from before the latest restore
- *   _patina_collected         per origin, the latest version with a forgotten tombstone
- *   _patina_app_high          per app, the latest stamp of rows that left it or whose tombstones are forgotten
- *   _patina_aside             rows of unknown tables, as they came
- *   _patina_extras            values of unknown columns, by row
- *   _patina_marks             per row, the cut of its epoch; for deleted rows also the owner
+ *   _patina_closed            the last valid version of each origin from before the latest restore
+ *   _patina_collected         the latest version of each origin that has a purged tombstone
+ *   _patina_app_high          each app's latest timestamp among rows that left it and purged tombstones
+ *   _patina_aside             rows of tables that the schema lacks, in encoded form
+ *   _patina_extras            values of columns that the schema lacks, by row
+ *   _patina_marks             each row's hand-over timestamp, and the last owner of a deleted row
  *   _patina_fenced            writes of this node that lost to another owner's
- *   _patina_doubtful          rows that two owners claimed in one epoch
- *   _patina_hidden            hidden tables and columns, with their definitions
+ *   _patina_doubtful          rows that two workers claimed without knowing of each other
+ *   _patina_hidden            tables and columns that were removed from the schema, with their definitions
  *   _patina_meta              the file's cluster, generation, node, database id, schema and other single values
  */
 import { must, type SqlValue } from "@patina/base";
@@ -32,7 +33,7 @@ import { SharedStatement } from "../sqlite/shared-statement.js";
 
 export const FORMAT = 2;
 
-/** The clock columns, in the order that all statements use. */
+/** The columns with a row's timestamp and hash, in the order that all statements use. */
 export const CLOCK_COLUMNS = ["epoch", "hlc", "origin", "version", "hash"].map((name) => RESERVED_PREFIX + name);
 
 export const CLOCK_DEFINITIONS = ["epoch", "hlc", "origin", "version"]
@@ -107,7 +108,7 @@ export function dropMeta(db: Database, key: string): void {
   DROP_META.on(db).run(key);
 }
 
-/** Writes something, because a commit at FULL syncs the log only if it has written to it. */
+/** Makes a dummy write to force a sync. SQLite syncs the write-ahead log only for a commit that has written to it. */
 export function countSync(db: Database): void {
   writeMeta(db, "syncs", String(Number(readMeta(db, "syncs") ?? 0) + 1));
 }
@@ -116,6 +117,7 @@ export function createEngineTables(db: Database): void {
   db.exec(ENGINE_TABLES);
 }
 
+/** A stored column that is not part of the primary key. */
 export interface ValueColumn {
   readonly name: string;
   /** Its name in the file. A hidden column has a name that users' SQL cannot reach. */
@@ -128,7 +130,7 @@ export interface ValueColumn {
   readonly isHidden: boolean;
 }
 
-/** A table as the engine's statements need it. */
+/** Describes a table in the form that is needed to build statements and to encode rows. */
 export interface Table {
   readonly name: string;
   /** No longer in the schema. Its rows are kept and sent to peers, but users cannot see or write them. */
@@ -145,7 +147,7 @@ export interface Table {
   readonly insertColumns: readonly string[];
   /** The same names as a set. */
   readonly writable: ReadonlySet<string>;
-  /** The same columns by their names as SQLite compares them (`foldName`). */
+  /** The writable columns with their kinds, keyed by their case-folded names (`foldName`). */
   readonly typed: ReadonlyMap<string, TypedColumn>;
   readonly generated: readonly string[];
   readonly appColumn: string | undefined;

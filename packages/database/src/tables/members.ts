@@ -1,9 +1,10 @@
 /**
- * The members whose copies count. Each node enlists itself and its database id in a replicated row, before it sends
- * anything else. Deletions that all of these copies hold may be forgotten. A node that is gone for good must be
- * evicted, since the others would wait for it for ever. If it returns, it enlists again.
+ * Keeps the cluster's roster, the replicated list of its members, and caches it in memory. Each node adds ("enlists")
+ * itself with its database id before it sends any other change. Tombstones are purged only when every database on the
+ * roster has them, so a node that is permanently gone must be evicted, or the others would wait for ever. An evicted
+ * node that returns enlists again.
  *
- * The table also has departures and events: see `records/cluster-records.ts`.
+ * The same table also holds departures and events (see `records/cluster-records.ts`).
  */
 import { type DbId, type Hlc, hlcToMs, must, type NodeId, type OriginId, originId, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -11,7 +12,7 @@ import { MEMBER_RECORDS } from "../records/cluster-records.js";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
-/** Only the engine writes these rows. Users may not name the table. */
+/** A system table, which users cannot write to. */
 export const MEMBERS_TABLE: TableSchema = must(
   parseSchema(
     `CREATE TABLE _patina_members (
@@ -31,7 +32,7 @@ const EVENT_KEYS = [MEMBER_RECORDS.event.key, MEMBER_RECORDS.eventEnd.key, MEMBE
 interface Enlisted {
   readonly db: DbId;
   readonly isEvicted: boolean;
-  /** The stamp of this row. */
+  /** When this row was written. */
   readonly hlc: Hlc;
 }
 
@@ -44,7 +45,7 @@ interface Lists {
   readonly copies: readonly OriginId[];
 }
 
-/** Rows of evicted members stay for ever, so only `evicted` may go through them. */
+/** The rows of evicted members accumulate for ever, so no method except `evicted` may iterate over them. */
 export class Members {
   readonly #read: PreparedStatement;
   readonly #self: { readonly node: NodeId; db: DbId };
@@ -68,7 +69,7 @@ export class Members {
     this.#self.db = db;
   }
 
-  /** Call it after the row with this key has changed. */
+  /** Refreshes the cache. Call it after the row with this key has changed. */
   reload(node: string): void {
     if (EVENT_KEYS.some((key) => key.partsIn(node) !== undefined)) return;
     const row = this.#read.get(node) as Row | undefined;
@@ -92,12 +93,12 @@ export class Members {
     return (this.#lists = { roster, voters, copies });
   }
 
-  /** The nodes whose copies count, whether they are up or not. */
+  /** Returns the nodes on the roster, whether they are running or not. */
   roster(): readonly NodeId[] {
     return this.#current.roster;
   }
 
-  /** The copies that count: the enlisted databases of these nodes. */
+  /** Returns the origin (node and database id) of each replica on the roster. */
   copies(): readonly OriginId[] {
     return this.#current.copies;
   }
@@ -127,12 +128,14 @@ export class Members {
     return row && how && { how, hlc: row.hlc };
   }
 
-  /** Whether the restore took the node off the list only because it did not run then. It may have enlisted since. */
+  /**
+   * Whether the last restore removed the node from the roster because it was not running. It may have rejoined since.
+   */
   wasDropped(node: NodeId): boolean {
     return this.#byNode.has(DROPPED.key.of(node));
   }
 
-  /** The stamp of the oldest enlistment that still holds; undefined without members. */
+  /** Returns the timestamp of the oldest entry on the roster, or undefined if the roster is empty. */
   firstEnlistment(): Hlc | undefined {
     let first: Hlc | undefined;
     for (const { hlc } of this.#enlisted.values()) if (hlc < (first ?? Infinity)) first = hlc;
@@ -150,7 +153,7 @@ export class Members {
     return known?.isEvicted === true ? hlcToMs(known.hlc) : undefined;
   }
 
-  /** How long the node had been dead when it was evicted; undefined unless it is both. */
+  /** Returns how long the node had been dead when it was evicted, or undefined unless it is both dead and evicted. */
   deadBeforeEvictionMs(node: NodeId): number | undefined {
     const [known, departure] = [this.#byNode.get(node), this.departure(node)];
     if (known?.isEvicted !== true || departure?.how !== "dead") return undefined;
@@ -171,12 +174,12 @@ export class Members {
     return { table: MEMBERS_TABLE.name, values: { node, db: known.db, evicted: 1n } };
   }
 
-  /** The write that makes `wasDropped` true. */
+  /** The write that records that a node was not running during a restore (see `wasDropped`). */
   dropping(node: NodeId): RowWrite {
     return { table: MEMBERS_TABLE.name, values: { node: DROPPED.key.of(node), db: "", evicted: 1n } };
   }
 
-  /** The write that records a departure, or without `how` a return. */
+  /** The write that records a node's departure, or its return if `how` is undefined. */
   departing(node: NodeId, how: "left" | "dead" | undefined): RowWrite {
     return {
       table: MEMBERS_TABLE.name,

@@ -1,6 +1,7 @@
 /**
- * Notes about machines that moved between this region and another one, in a replicated table. They show readers which region's row counts,
- * and keep a worker from creating the row of a machine again that has moved away.
+ * Keeps notes about machines that have moved between this region and another one, in a replicated table that is cached
+ * in memory. During a move both regions can have a row for the machine, and the notes tell readers which row is valid.
+ * They also prevent the old worker from recreating the row of a machine that has moved away.
  */
 import { AppError, must, type RowWrite, type SqlValue } from "@patina/base";
 import type { MoveNote } from "@patina/endpoints";
@@ -9,7 +10,7 @@ import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
-/** Only the engine writes these rows. Users may not name the table. */
+/** A system table, which users cannot write to. */
 export const MOVES_TABLE: TableSchema = must(
   parseSchema(
     `CREATE TABLE _patina_moves (
@@ -34,9 +35,9 @@ type NoteRow = [table: string, id: string, app: string, atMs: number, note: stri
 
 export class MoveNotes {
   readonly #read: PreparedStatement;
-  /** Each list has the oldest first. A change replaces the list, since readers may keep it. */
+  /** Each app's notes, oldest first. A list is replaced rather than modified, because readers may still hold it. */
   readonly #byApp = new Map<string, readonly StoredMove[]>();
-  /** By table and id. */
+  /** The same notes, keyed by table and machine id. */
   readonly #byName = new Map<string, StoredMove>();
 
   constructor(db: Database) {
@@ -45,7 +46,10 @@ export class MoveNotes {
     this.#put(new Set(), db.prepare(select).raw().all() as NoteRow[]);
   }
 
-  /** Call it after the rows with these keys have changed. A split writes thousands, so the others are not read again. */
+  /**
+   * Refreshes the cache after the rows with these keys have changed. Only those rows are read, because splitting a
+   * region writes thousands of notes.
+   */
   reload(keys: readonly (readonly SqlValue[])[]): void {
     const named = new Map(keys.map(([table, id]) => [nameOf(String(table), String(id)), [table, id]]));
     const rows = [...named.values()].flatMap((key) => this.#read.all(...key) as NoteRow[]);
@@ -77,7 +81,7 @@ export class MoveNotes {
     return this.#byApp.get(app) ?? [];
   }
 
-  /** The oldest first. */
+  /** Returns all notes, oldest first. */
   all(): readonly StoredMove[] {
     return [...this.#byName.values()].sort(oldestFirst);
   }
@@ -88,11 +92,15 @@ export class MoveNotes {
     return { table: MOVES_TABLE.name, values };
   }
 
+  /** The write that deletes a note. */
   forgetting({ table, id }: StoredMove): RowWrite {
     return { table: MOVES_TABLE.name, values: { tbl: table, id }, deleted: true };
   }
 
-  /** Throws `not-owner` for a machine that has moved to another region: its old worker may still write its state from time to time. */
+  /**
+   * Throws `not-owner` if the machine has moved to another region. Its old worker may still write the machine's state
+   * periodically, which would otherwise recreate the row.
+   */
   assertHere(table: string, key: readonly SqlValue[], app: string, nowMs: number): void {
     if (this.#byName.size === 0) return;
     const move = this.#byName.get(nameOf(table, String(key[0])));

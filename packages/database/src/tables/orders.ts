@@ -1,4 +1,8 @@
-/** Drains and removals, in a replicated table: any agent takes an order, also for a worker that is down. */
+/**
+ * Keeps administrative state, such as the drain or the removal of a worker. Each entry is called an order, and
+ * cancelling it is called lifting. Orders are rows of a replicated table, so any agent can accept one, even for a
+ * worker that is down. The active orders are cached in memory.
+ */
 import { must, type RowWrite } from "@patina/base";
 import type { OrderDetails, OrderKind, Orders } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -8,8 +12,9 @@ import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
 /**
- * Only the engine writes these rows. A lifted order keeps its row, and `at` makes each write differ from the last. So an agent can also lift
- * an order that it has not received yet.
+ * A system table, which users cannot write to. A lifted order keeps its row with `active = 0`, and `at` makes each
+ * write differ from the previous one. Lifting therefore always produces a change, even at an agent that has not
+ * received the order yet.
  */
 export const ORDERS_TABLE: TableSchema = must(
   parseSchema(
@@ -25,7 +30,7 @@ export const ORDERS_TABLE: TableSchema = must(
   "a table",
 );
 
-/** Where the rows are written, and where they are read. */
+/** The table's names: `table` is for writes, and `rows` is for SQL queries. */
 export const ORDERS = { table: ORDERS_TABLE.name, rows: rowsTable(ORDERS_TABLE.name) } as const;
 
 export class WorkerOrders {
@@ -38,7 +43,7 @@ export class WorkerOrders {
     this.#put(db.prepare(sql).raw().all());
   }
 
-  /** Call it after rows of this worker have changed. */
+  /** Refreshes the cache. Call it after this worker's orders have changed. */
   reload(worker: string): void {
     this.#byWorker.delete(worker);
     this.#put(this.#read.all(worker));
@@ -61,17 +66,19 @@ export class WorkerOrders {
     return this.#byWorker.get(worker) ?? {};
   }
 
+  /** Returns the write that puts an order into force. */
   ordering<Kind extends OrderKind>(worker: string, kind: Kind, atMs: number, details: OrderDetails[Kind]): RowWrite {
     const detail = detailsOf(kind)?.encode(details) ?? "";
     return { table: ORDERS.table, values: { worker, kind, active: 1n, detail, at: BigInt(Math.floor(atMs)) } };
   }
 
+  /** Returns the write that cancels an order. */
   lifting(worker: string, kind: OrderKind, atMs: number): RowWrite {
     return { table: ORDERS.table, values: { worker, kind, active: 0n, detail: "", at: BigInt(Math.floor(atMs)) } };
   }
 }
 
-/** Undefined for an order of a later release. */
+/** Returns the codec for an order's details, or undefined for a kind that only a later release knows. */
 function detailsOf(kind: string): Details<unknown> | undefined {
   return Object.values(ORDER_RECORDS).find(({ key }) => key.partsIn(kind) !== undefined)?.details;
 }

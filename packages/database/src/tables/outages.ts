@@ -1,4 +1,8 @@
-/** The rows that record which workers or regions went down and returned. `outages.ts` of `endpoints` decides what they say. */
+/**
+ * Reads and writes the records of outages, which say when workers or regions went down and came back. Like events, they
+ * are stored as rows of the replicated members table. This file only handles their storage; `outages.ts` in the package
+ * `endpoints` decides what is recorded.
+ */
 import type { RowWrite } from "@patina/base";
 import type { Outage } from "@patina/endpoints";
 import { MEMBER_RECORDS } from "../records/cluster-records.js";

@@ -1,11 +1,16 @@
-/** Whether each registrar runs, and its failed checks, in a replicated row that its worker's agent writes when they change. */
+/**
+ * A replicated table with the state of each registrar, the process that registers and health-checks a worker's
+ * machines. A row says whether the registrar's lease has expired (`lapsed`), and which of its checks are failing
+ * (`report`). The worker's own agent writes the row whenever this state changes, so that the other agents can judge the
+ * health of the worker's machines.
+ */
 import { must, type RowWrite } from "@patina/base";
 import type { RegistrarState } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
-/** Only the engine writes these rows. Users may not name the table. */
+/** A system table, which users cannot write to. */
 export const REGISTRARS_TABLE: TableSchema = must(
   parseSchema(
     `CREATE TABLE _patina_registrars (
@@ -33,10 +38,12 @@ export class Registrars {
     return rows.map(([source, lapsed, boot, report]) => ({ source, isLapsed: Number(lapsed) !== 0, boot, report }));
   }
 
+  /** Returns the write that stores a registrar's state. */
   writing(worker: string, { source, isLapsed, boot, report }: RegistrarState): RowWrite {
     return { table: this.table, values: { worker, source, lapsed: isLapsed ? 1n : 0n, boot, report } };
   }
 
+  /** Returns the write that deletes a registrar's row. */
   forgetting(worker: string, source: string): RowWrite {
     return { table: this.table, values: { worker, source }, deleted: true };
   }

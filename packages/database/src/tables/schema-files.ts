@@ -1,6 +1,7 @@
 /**
- * Compares an agent's schema files with the schema of a database. Until a schema is applied, the database takes the files if they lose
- * no table or column and redefine none. Otherwise it keeps its own schema, and takes no part of them.
+ * Compares the schema files in an agent's configuration with the schema of its database, and describes the differences.
+ * The files are used only until a schema has been applied to the cluster. The database adopts them if they neither
+ * remove nor redefine a table or column. Otherwise it keeps its own schema, and ignores the files entirely.
  */
 import type { Schema } from "./schema.js";
 import { isAnnotation, planSchema } from "./schema-plan.js";
@@ -14,7 +15,10 @@ export interface FileDifference {
   readonly lacks: readonly string[];
   /** Columns, keys and checks that the two define differently. */
   readonly conflicts: readonly string[];
-  /** Whether a database without an applied schema takes these files. Annotations, indexes and views hold no data, so they may go. */
+  /**
+   * Whether a database without an applied schema adopts these files. The files may omit annotations, indexes and views,
+   * because those hold no data.
+   */
   readonly fits: boolean;
 }
 
@@ -23,7 +27,7 @@ export function compareFiles(own: Schema, files: Schema): FileDifference {
   return { adds, lacks: removes, conflicts, fits: conflicts.length === 0 && removes.every(isAnnotation) };
 }
 
-/** Completes "the files …", as in "lack notes.old, and add table tags". Empty if the two have the same tables and add nothing else. */
+/** Completes the sentence "the files …", as in "lack notes.old, and add table tags". Empty without differences. */
 export function differenceText({ adds, lacks, conflicts }: FileDifference): string {
   return [
     conflicts.length === 0 ? [] : `define ${listed(conflicts)} differently`,

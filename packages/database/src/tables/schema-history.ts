@@ -1,6 +1,9 @@
 /**
- * The versions of the cluster's schema: rows of a replicated table, which all members adopt. If two members apply the
- * same version number, they write the same row. The greater stamp wins everywhere, and the loser's member sees it.
+ * Reads the history of the cluster's schema, and builds its next version. Each version is a row of a replicated table,
+ * and all members adopt the latest one. If two members apply the same version number at once, they write the same row,
+ * so the later write wins everywhere and the other member can see that it lost.
+ *
+ * The history also tells which tables and columns were dropped and when, which decides what data must be erased.
  */
 import { AppError, type Hlc, must, type NodeId, type RowWrite } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -11,7 +14,7 @@ import { assertChangeSize, assertSchemaSize } from "./schema-limits.js";
 import type { HiddenName } from "./hidden.js";
 import { quoteName } from "../sql/tokens.js";
 
-/** Only the engine writes these rows. Users may not name the table. */
+/** A system table, which users cannot write to. */
 export const SCHEMAS_TABLE: TableSchema = must(
   parseSchema(
     `CREATE TABLE _patina_schemas (
@@ -50,7 +53,9 @@ export function schemaHistory(db: Database): SchemaVersion[] {
  * (`drop-records.ts`).
  */
 interface StoredVersion extends Omit<SchemaVersion, "dropped"> {
-  /** The dropped names, and whether the drop of each has a record. The row lists such a name twice. */
+  /**
+   * Maps each dropped name to whether its drop has a separate record, which the row encodes by listing the name twice.
+   */
   readonly listed: ReadonlyMap<string, boolean>;
   readonly hlc: Hlc;
 }
@@ -73,16 +78,16 @@ export function listedNames(db: Database): ReadonlyMap<string, boolean> {
   return latest !== undefined && latest.version > 0 ? latest.listed : new Map();
 }
 
-/** The drop of a name, which may be in use again. */
+/** The latest drop of a table or column. The name may have been reused since. */
 export interface Drop {
   /** A table, or `table.column`. */
   readonly name: string;
-  /** The stamp of the drop. Older data is erased, whenever it arrives. */
+  /** The timestamp of the drop. Older data is erased, however late it arrives. */
   readonly before: Hlc;
   /**
-   * For a column, the stamp of its first return after the drop, or of the drop if it never returned. Rows stamped
-   * between the two may hold older values, because their writers did not know of the drop yet. Such values are not
-   * shown.
+   * The timestamp at which the column was first added again after the drop, or that of the drop if it never was. A row
+   * written between the two can still carry an old value, because its writer had not yet received the drop. Such values
+   * are not shown.
    */
   readonly shownFrom: Hlc;
   /** The latest version lists the name as dropped, so no schema uses it. */
@@ -91,7 +96,7 @@ export interface Drop {
 
 export interface Drops {
   readonly names: readonly Drop[];
-  /** Whether this member has the latest schema. If so, the cluster uses every name that is shown here. */
+  /** Whether this member has adopted the latest schema. If so, a dropped name that is visible here has been reused. */
   readonly isAdopted: boolean;
 }
 
@@ -114,7 +119,7 @@ export function readDrops(db: Database): Drops {
 
 export type RecordKind = "dropped" | "added";
 
-/** The text of a record. It has the version, so that a second drop of a name is a different text. */
+/** Builds a record's text. It includes the version, so that a second drop of the same name changes the row. */
 export function recordText(kind: RecordKind, version: number, name: string): string {
   return `${kind} ${version} ${name}`;
 }
@@ -131,9 +136,11 @@ function readRecord({ sql, hlc }: StoredVersion): Event {
 }
 
 /**
- * Drops and returns according to the versions. In releases without records, a name is dropped by the first version that
- * lists it, and its data is erased again with the first version that no longer does. If the drop has a record, the
- * first later version that uses the name shows it again.
+ * Derives drops and additions from the lists of dropped names in the schema versions.
+ *
+ * A drop without a record comes from an earlier release. It takes effect with the first version that lists the name,
+ * and the data is erased again with the first version that no longer lists it. If the drop has a record, the first
+ * later version that uses the name counts as adding it again.
  */
 function eventsIn(versions: readonly StoredVersion[]): Event[] {
   const events: Event[] = [];
@@ -185,8 +192,8 @@ export function nextVersion(
 }
 
 /**
- * The version that erases hidden data. A name that was dropped before is listed twice, since it may have new data.
- * Throws `bad-request` for a name that is not hidden, or cannot be dropped.
+ * Builds the schema version that erases hidden tables and columns. A name that was dropped before is listed again,
+ * because it may have new data. Throws `bad-request` for a name that is not hidden, or cannot be dropped.
  */
 export function dropVersion(
   history: readonly SchemaVersion[],

@@ -1,6 +1,7 @@
 /**
- * Limits on new schemas. Every member adopts a schema in one transaction on its main thread, so its size bounds that pause. A
- * cluster that is beyond a limit already keeps its schema, and may change it as long as it does not grow.
+ * Limits the size of a new schema, and of a single schema change. Every member adopts a schema in one transaction on
+ * its main thread, so these limits bound the time for which it cannot serve requests. A cluster that already exceeds a
+ * limit keeps its schema, and may change it as long as it does not grow.
  */
 import { AppError } from "@patina/base";
 import { isWord, statementsOf, tokenize } from "../sql/tokens.js";
@@ -11,7 +12,10 @@ import { isAnnotation, type SchemaPlan } from "./schema-plan.js";
 export const schemaLimits = {
   tablesMax: 1024,
   indexesAndViewsMax: 2048,
-  /** Added and removed columns of one change, times the tables: SQLite reads the whole schema again for each such column. */
+  /**
+   * Limits the number of added and removed columns, multiplied by the number of tables. SQLite rereads the whole schema
+   * for each changed column.
+   */
   columnChangesTimesTablesMax: 50_000,
   /** A schema is replicated as one row. */
   textBytesMax: defaultStoreLimits.rowBytesMax,

@@ -1,21 +1,22 @@
 /**
- * Compares two schemas. Additions may be applied at once. Removals must be named, so that a slip in an editor cannot
- * hide a column everywhere. Changed definitions are refused, since older peers still write the old ones.
+ * Compares the current schema with a new one, and decides whether the change is allowed. Additions are always allowed.
+ * Each removal must be confirmed with `--ignore`, so that an editing mistake cannot hide a column in the whole cluster.
+ * Changed definitions are rejected, because peers that have not adopted the change would still write the old form.
  */
 import { AppError } from "@patina/base";
 import { NAME_BYTES_MAX } from "../sqlite/limits.js";
 import { typeWarning } from "./column-kind.js";
 import type { NamedStatement, Schema, TableSchema } from "./schema.js";
 
-/** Whether a removed name is a comment such as `machines.@app`. */
+/** Whether a name in a plan refers to an annotation. For example, `machines.@app` is that table's `-- @app` comment. */
 export const isAnnotation = (name: string): boolean => /\.@(app|owner|machines)$/.test(name);
 
 export interface SchemaPlan {
   /** New tables, `table.column`s, indexes and views, and changed indexes and views. */
   readonly adds: readonly string[];
   /**
-   * Removed tables and `table.column`s, and names such as `table.@app` for a comment that is gone. Indexes and views hold no data, so
-   * their removal needs no name.
+   * The removed tables, columns (`table.column`) and annotations (`table.@app`). Indexes and views are not listed,
+   * because they hold no data, and can be removed without confirmation.
    */
   readonly removes: readonly string[];
   /** Tables whose rows belong to apps. Without any, a region publishes nothing. */
@@ -57,7 +58,7 @@ export function planSchema(current: Schema, wanted: Schema): SchemaPlan {
   return { adds, removes, conflicts, apps, warnings };
 }
 
-/** The tables of apps that have `-- @machines`, or all of them if none has. */
+/** Returns the app tables that hold machines: those marked `-- @machines`, or all of them if none is marked. */
 export function machineTablesOf({ tables }: Schema): string[] {
   const ofApps = tables.filter(({ appColumn }) => appColumn !== undefined);
   const marked = ofApps.filter(({ isOfMachines }) => isOfMachines);

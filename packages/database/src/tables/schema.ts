@@ -1,11 +1,14 @@
 /**
- * A schema: SQL text that defines the tables that a cluster replicates.
+ * Parses and validates a schema, the SQL text that defines the tables that a cluster replicates. SQLite itself compiles
+ * the text in a scratch database, and the result is read back through pragmas, so Patina and SQLite always agree on its
+ * meaning.
  *
- * SQLite itself compiles the text in a scratch database, and the result is read back through pragmas. So a schema means
- * what SQLite understands. Refused, with the reason, is whatever cannot converge (foreign keys, unique indexes beside
- * the primary key, defaults that differ by node), and whatever a peer without the column could not fill in (NOT NULL
- * without a default). An annotation above a CREATE TABLE names the column with the row's app or owner, or says that the rows are
- * machines:
+ * Features that would keep replicas from converging are rejected: foreign keys, unique indexes other than the primary
+ * key, and defaults that differ between nodes. So is NOT NULL without a default, because a peer that lacks the column
+ * writes rows without it.
+ *
+ * Comments above a CREATE TABLE, called annotations, name the columns with each row's app and owner, or declare that
+ * the rows are machines:
  *
  *   -- @machines
  *   -- @app app_id
@@ -26,7 +29,7 @@ export interface Column {
   readonly type: string;
   /** As written in the CREATE TABLE, for ALTER TABLE ADD COLUMN. */
   readonly definition: string;
-  /** Type, NOT NULL, default and kind in one text. Members must agree on it. */
+  /** Combines the column's type, default and constraints in one text. If it changes, the column counts as redefined. */
   readonly signature: string;
   readonly affinity: Affinity;
   readonly isKey: boolean;
@@ -40,11 +43,11 @@ export interface TableSchema {
   readonly name: string;
   readonly createSql: string;
   readonly columns: readonly Column[];
-  /** In key order. */
+  /** The columns of the primary key, in key order. */
   readonly key: readonly string[];
   /** The key is the rowid, which SQLite generates for a row that is written without one. */
   readonly isRowidKey: boolean;
-  /** Whether the table is WITHOUT ROWID and STRICT. */
+  /** The table's options as SQL: `STRICT`, `WITHOUT ROWID`, both or neither. */
   readonly options: string;
   /** The table's own CHECKs in one text. Members must agree on them. */
   readonly checks: string;
@@ -52,7 +55,7 @@ export interface TableSchema {
   readonly appColumn: string | undefined;
   /** The column with the worker that owns the row, from `-- @owner`. Only that worker may write the row. */
   readonly ownerColumn: string | undefined;
-  /** It has the comment `-- @machines`, which earlier releases take for any other comment. */
+  /** Whether the table has the annotation `-- @machines`. Earlier releases ignore it as an ordinary comment. */
   readonly isOfMachines: boolean;
 }
 
@@ -85,7 +88,7 @@ export function parseSchema(sql: string, isInternal = false): Schema {
   return schema;
 }
 
-/** A store needs the same few schemas several times when it opens, and for every delta. The latest stay compiled. */
+/** How many compiled schemas are cached. The same few are needed repeatedly at startup, and for every delta. */
 const COMPILED_MAX = 8;
 const compiled = new Map<string, Schema>();
 
@@ -245,7 +248,7 @@ function annotatedColumn(
 
 interface TableContext {
   readonly scratch: Database;
-  /** Evaluated defaults, by the statement that found them. Most columns share a few. */
+  /** Caches evaluated defaults by the statement that evaluated them, because most columns share a few defaults. */
   readonly defaults: Map<string, SqlValue>;
   readonly table: string;
   readonly isStrict: boolean;
@@ -259,7 +262,10 @@ function tableOptions({ tokens }: Statement): string {
   return [...(has("STRICT") ? ["STRICT"] : []), ...(has("WITHOUT") ? ["WITHOUT ROWID"] : [])].join(", ");
 }
 
-/** Keys that SQLite takes for equal must have equal bytes, or members would keep one row under two keys. */
+/**
+ * Rejects a primary key with a collation. Under NOCASE, for example, SQLite treats 'a' and 'A' as one row, while
+ * replication compares bytes and would see two.
+ */
 function refuseCollation(scratch: Database, table: string, pkIndex: string | undefined): void {
   if (pkIndex === undefined) return;
   const parts = scratch.pragma(`index_xinfo(${quoteName(pkIndex)})`) as { key: number; name: string; coll: string }[];
@@ -293,7 +299,7 @@ function readColumn(context: TableContext, info: ColumnInfo, definition: string)
   return { name, type, definition, signature, affinity, isKey: pk > 0, isGenerated, isNullable, defaultValue };
 }
 
-/** The rest of a definition beside type, null, default and key: CHECK, COLLATE, a generated column's expression. */
+/** Returns the part of a column's definition from its first CHECK, COLLATE or generating expression onwards. */
 function rulesOf(definition: string): string {
   const tokens = tokenize(definition);
   const at = tokens.findIndex((token) => isWord(token, "CHECK", "COLLATE", "GENERATED", "AS"));
@@ -305,7 +311,7 @@ function rulesOf(definition: string): string {
         .join(" ");
 }
 
-/** The default as the column stores it. It must be the same on every node at any time. */
+/** Returns the default as the column would store it. Throws unless it is a constant, and so equal on every node. */
 function evaluateDefault(
   { scratch, defaults, table, isStrict: strict }: TableContext,
   { name, dflt_value: written, type }: ColumnInfo,
@@ -334,7 +340,7 @@ function evaluateDefault(
 
 /** The parts of a column list, split at its commas. */
 interface TableParts {
-  /** By the column's name in lower case, its definition. */
+  /** Each column's definition, keyed by its name in lower case. */
   readonly definitions: ReadonlyMap<string, string>;
   readonly checks: string;
 }
@@ -364,7 +370,7 @@ function checksIn(part: readonly Token[]): string[] {
   const at = part.findIndex((token) => token.depth === 1 && isWord(token, "CHECK"));
   if (at === -1) return [];
   const end = part.findIndex((token, i) => i > at && token.depth === 1 && token.text === ")");
-  // Text keeps its quotes, to differ from a column's name.
+  // A string keeps its quotes, so that it differs from a column of the same name.
   const check = part.slice(at, end + 1).map(({ kind, text, value }) => (kind === "string" ? text : value));
   return [check.join(" "), ...checksIn(part.slice(end + 1))];
 }
@@ -375,7 +381,7 @@ function annotation(sql: string, statement: Statement, key: string): string | un
   return matches.find((match) => match?.[1] === key)?.[2];
 }
 
-/** The nearest first. */
+/** Returns the comment lines directly above a statement, nearest first. */
 function commentsAbove(sql: string, statement: Statement): string[] {
   const lines: string[] = [];
   for (let end = sql.lastIndexOf("\n", statement.tokens[0]?.start ?? 0); end > 0;) {

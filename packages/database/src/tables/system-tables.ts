@@ -1,4 +1,7 @@
-/** The engine's own replicated tables. */
+/**
+ * Lists the system tables, in which Patina keeps its own cluster-wide state, such as members, tokens and drains. Every
+ * database has them, whatever the user's schema. They are replicated like user tables, but users cannot write to them.
+ */
 import { CHECKPOINTS_TABLE } from "./checkpoint-notes.js";
 import { MEMBERS_TABLE } from "./members.js";
 import { MOVES_TABLE } from "./moves.js";

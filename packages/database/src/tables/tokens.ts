@@ -1,9 +1,13 @@
-/** The bearer tokens that a cluster's agents accept, in a replicated table: a token works at every agent, and is revoked everywhere. */
+/**
+ * Defines the system table of the bearer tokens that a cluster's agents accept. The table is replicated, so a token
+ * works at every agent, and revoking it takes effect everywhere. It also holds the other access-control records that
+ * `records/access-records.ts` declares.
+ */
 import { must } from "@patina/base";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
-/** Only the engine writes these rows. `hash` is the SHA-256 of the token, and `expires` is in Unix ms. */
+/** Users cannot write to this table. `hash` is the SHA-256 of the token, and `expires` is in Unix milliseconds. */
 export const TOKENS_TABLE: TableSchema = must(
   parseSchema(
     `CREATE TABLE _patina_tokens (
@@ -17,5 +21,5 @@ export const TOKENS_TABLE: TableSchema = must(
   "a table",
 );
 
-/** Where the rows are written, and where they are read. `records/access-records.ts` has their kinds. */
+/** The table's names: `table` is for writes, and `rows` is for SQL queries. */
 export const TOKENS = { table: TOKENS_TABLE.name, rows: rowsTable(TOKENS_TABLE.name) } as const;

@@ -1,6 +1,7 @@
 /**
- * The worker of each node, in a replicated row that the node writes itself. Members of the region find out from it whether a machine's
- * worker runs. Membership datagrams have no room for the name.
+ * Maps node ids to worker names, such as `iad-2`. Machine rows name their worker, while the membership protocol knows
+ * only node ids, so agents need this mapping to tell whether a machine's worker is running. Membership datagrams have
+ * no room for the name, so each node writes it to a replicated table, which this class caches in memory.
  */
 import { must, type NodeId, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -8,7 +9,7 @@ import { NAME_RECORDS } from "../records/cluster-records.js";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
-/** Only the engine writes these rows. Users may not name the table. */
+/** A system table, which users cannot write to. */
 export const WORKERS_TABLE: TableSchema = must(
   parseSchema("CREATE TABLE _patina_workers (node TEXT NOT NULL PRIMARY KEY, worker TEXT NOT NULL DEFAULT '')", true)
     .tables[0],
@@ -17,13 +18,14 @@ export const WORKERS_TABLE: TableSchema = must(
 
 export const WORKERS_TABLE_NAME = WORKERS_TABLE.name;
 
+/** Selects the worker names that appear in more than one row, for example because a host was replaced. */
 export const SHARED_NAMES = `SELECT worker FROM ${rowsTable(WORKERS_TABLE_NAME)} GROUP BY worker HAVING count(*) > 1`;
 
 export class Workers {
   readonly #read: PreparedStatement;
   readonly #present = new Map<NodeId, string>();
   readonly #nodesByName = new Map<string, readonly NodeId[]>();
-  /** By the key of their rows. */
+  /** The nodes' former names, keyed by the primary key of their rows. */
   readonly #former = new Map<string, { readonly node: NodeId; readonly worker: string }>();
 
   constructor(db: Database) {
@@ -33,7 +35,7 @@ export class Workers {
     for (const [key, worker] of rows) this.#put(key, worker);
   }
 
-  /** Call it after the row with this key has changed. */
+  /** Refreshes the cache. Call it after the row with this key has changed. */
   reload(key: string): void {
     const worker = this.#read.get(key) as string | undefined;
     const before = this.#present.get(key);
@@ -47,12 +49,12 @@ export class Workers {
     if (worker !== undefined) this.#put(key, worker);
   }
 
-  /** By node. The map follows later changes. */
+  /** Returns each node's current worker name. The map is live, so it reflects later changes. */
   all(): ReadonlyMap<NodeId, string> {
     return this.#present;
   }
 
-  /** The nodes that `all` gives this name. */
+  /** Returns the nodes whose current worker name is `worker`. */
   nodesNamed(worker: string): readonly NodeId[] {
     return this.#nodesByName.get(worker) ?? [];
   }
@@ -62,7 +64,7 @@ export class Workers {
     return [...this.#former.values()];
   }
 
-  /** The writes that name a node's worker; none if it is known already. */
+  /** Returns the writes that set a node's worker name and record its former name. There are none if it is unchanged. */
   naming(node: NodeId, worker: string): RowWrite[] {
     const before = this.all().get(node);
     if (before === worker) return [];

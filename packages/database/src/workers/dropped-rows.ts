@@ -1,6 +1,10 @@
 /**
- * Drops the rows of a host that seems gone for good, so that the host can take that back. The transaction also writes a record with a
- * hash of each row's key. The record outlasts the tombstones, and tells the host which of its missing rows no user has deleted.
+ * Deletes ("drops") the rows of a host that the region has removed automatically, and lets the host rewrite them if it
+ * turns out to be alive.
+ *
+ * The transaction that drops the rows also writes a drop record, with a hash of each row's key. This record outlives
+ * the tombstones. A returning host saves its own rows as the deletions arrive (`rows/kept-rows.ts`). It then rewrites
+ * the rows that a drop record lists, and leaves deleted the rows that a user has deleted.
  */
 import { type Hlc, holds, originNode, type RowWrite, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -17,11 +21,12 @@ import { deletionOf, type WorkerRow, type WorkerRows, writableOf } from "./worke
 
 interface DropRecord {
   readonly hlc: Hlc;
-  /** The nodes of the hosts whose rows it has dropped. */
+  /** The node ids of the hosts whose rows were dropped. */
   readonly nodes: readonly string[];
   readonly hashes: ReadonlySet<string>;
 }
 
+/** A saved row, and the write that brings it back. */
 export interface Rescue {
   readonly kept: KeptRow;
   readonly write: RowWrite;
@@ -29,7 +34,10 @@ export interface Rescue {
 
 const { drop: DROP, removal: REMOVAL, clearing: CLEARING } = ORDER_RECORDS;
 const RECORDS = `SELECT _patina_hlc, detail FROM ${ORDERS.rows} WHERE ${DROP.key.sql}`;
-/** Finds a row if an operator removed a node before `@kept`, and the node wrote at `@written` before it had obeyed. */
+/**
+ * Returns a row if an operator removed `@node` before the time `@kept`, and the node had not yet cleared its rows when
+ * it made a write at the time `@written`.
+ */
 const REMOVED_BETWEEN = `SELECT 1 FROM ${ORDERS.rows} AS removal JOIN ${ORDERS.rows} AS clearing USING (worker)
   WHERE worker = @worker AND removal.kind = '${REMOVAL.key.of()}' AND removal.active AND instr(removal.detail, @node) AND removal._patina_hlc < @kept
     AND clearing.kind = @clearing AND (clearing.active OR clearing._patina_hlc > @written)`;
@@ -38,7 +46,9 @@ export class DroppedRows {
   readonly #context: StoreContext;
   readonly #workerRows: WorkerRows;
   readonly #names: Workers;
-  /** Rows that have to wait hold up no others. */
+  /**
+   * The cursor of `nextRewrites`. It moves past rows that cannot be decided yet, so that they do not block the rest.
+   */
   #afterId = "";
 
   constructor(context: StoreContext, workerRows: WorkerRows, names: Workers) {
@@ -47,7 +57,10 @@ export class DroppedRows {
     this.#names = names;
   }
 
-  /** One transaction, for rows of one worker. Commit it before the next call. */
+  /**
+   * Returns the writes of one transaction that drops these rows of a worker. Commit it before the next call, because
+   * the record's key is derived from this database's latest version.
+   */
   dropping(worker: string, rows: readonly WorkerRow[]): RowWrite[] {
     if (rows.length === 0) return [];
     const { self, origins } = this.#context;
@@ -61,15 +74,16 @@ export class DroppedRows {
   }
 
   /**
-   * Looks at the next own rows that others have deleted. Returns the writes that bring back those that a guess has dropped, and
-   * forgets the others. `hasMore` is false after the last of them. Throws like `commit`.
+   * Examines the next batch of this worker's rows that other members have removed. Returns the writes that bring back
+   * rows which were removed wrongly, and discards the saved copies of rows which were removed rightly. `hasMore` is
+   * false after the last batch. Throws `store-busy` or `store-failed`.
    */
   nextRescues(rowsMax: number): { readonly rescues: Rescue[]; readonly hasMore: boolean } {
     const { plain, guard } = this.#context;
     const all = guard.read(() => keptRows(plain, this.#afterId, rowsMax));
     this.#afterId = all[rowsMax - 1]?.id ?? "";
     const oldest = all.reduce((least, { hlc }) => (hlc < least ? hlc : least), all[0]?.hlc ?? 0n);
-    // A drop may have the very time of the write that it beats, since origins break such ties.
+    // A drop can have exactly the same time as the write that it replaces, because ties are broken by origin.
     const records = all.length === 0 ? [] : this.#records("_patina_hlc >= ?", oldest);
     const judged = all.map((kept) => ({ kept, write: this.#judge(kept, records) }));
     this.forget(judged.flatMap(({ kept, write }) => (write === "forget" ? kept : [])));
@@ -77,7 +91,10 @@ export class DroppedRows {
     return { rescues, hasMore: this.#afterId !== "" };
   }
 
-  /** A restore may bring a drop that the host never applied. So the host keeps the dropped rows that its replaced database has. */
+  /**
+   * Saves this host's dropped rows from `former`, the database that a restore replaces. The checkpoint may contain a
+   * drop that the host never applied, in which case the host has not saved the rows yet.
+   */
   keepFrom(former: Database): void {
     const { engine, plain } = this.#context;
     const worker = this.#names.all().get(readMeta(former, "node") ?? "") ?? "";
@@ -101,12 +118,12 @@ export class DroppedRows {
       ][]) {
         const key = encodeKey(values.splice(0, table.key.length));
         const record = records.findLast(({ hashes }) => hashes.has(hashKey(table.name, key)));
-        // The restore has ended the host's writes since the drop, so none of them undoes it.
+        // The restore has reverted the host's writes since the drop, so the saved row is dated before the drop.
         if (record !== undefined)
           keep(plain, {
             table: table.name,
             key,
-            epoch: 0, // Only a record that names this host brings the row back, in any epoch.
+            epoch: 0, // The epoch is irrelevant, because only a record that names this host brings the row back.
             hlc: hlc < record.hlc ? hlc : record.hlc - 1n,
             origin: null,
             state: encodeState(table, values),
@@ -115,13 +132,14 @@ export class DroppedRows {
     }
   }
 
-  /** Throws like `commit`. */
+  /** Discards the saved copies of these rows. Throws `store-busy` or `store-failed`. */
   forget(rows: readonly KeptRow[]): void {
     const { guard, engine } = this.#context;
     if (rows.length > 0)
       guard.write(() => engine.transactions.run("NORMAL", (db) => rows.forEach((row) => forgetKept(db, row))));
   }
 
+  /** Decides whether to rewrite a saved row, to wait for more changes, or to discard the row. */
   #judge(kept: KeptRow, records: readonly DropRecord[]): RowWrite | "wait" | "forget" {
     const { engine, origins, owners } = this.#context;
     const [rows, key] = [engine.rows.get(kept.table), decodeKey(kept.key, kept.key.length)];
@@ -134,40 +152,39 @@ export class DroppedRows {
     if (isOwn && last !== undefined && this.#isOfPredecessor(kept, rows, last))
       return { table: kept.table, values: valuesOf(rows, kept), claim: true, unlessAfter: last.hlc };
     if (present !== undefined) return "forget";
-    // A host behind a cut may drop a key that has long belonged to a host which it never knew. But in a later epoch, the
-    // dropped row was that of a worker which had claimed it.
+    // The record need not name this host: during a network partition, a member may drop a key without knowing that it
+    // now belongs to this host. But if the tombstone has a later epoch, another worker had claimed the row, and it was
+    // that worker's row that was dropped.
     const isUnclaimed = isOwn && (tombstone?.epoch ?? 0) <= kept.epoch;
     const isMeant = ({ nodes }: DropRecord): boolean => isUnclaimed || nodes.includes(owners.self.node);
     const isBehindIt = ({ hlc }: DropRecord): boolean =>
       tombstone === undefined ? hlc >= kept.hlc : hlc === tombstone.hlc;
     if (records.some((record) => isMeant(record) && isBehindIt(record) && record.hashes.has(hash)))
       return { table: kept.table, values: valuesOf(rows, kept), asOwner: true, unlessAfter: tombstone?.hlc ?? 0n };
-    // A merge brings the rows of one transaction in different pieces, so the record may still come.
+    // A merge can deliver the rows of one transaction in different pieces, so the drop record may still arrive.
     const isWhole =
       tombstone === undefined || holds(origins.holding(origins.originOf(tombstone.origin)), tombstone.version);
     return isWhole ? "forget" : "wait";
   }
 
-  /** Whether a host has replaced the row with a late write, although the region had taken that key from it before. */
+  /** Whether the row was replaced by a late write from a host that had already lost the key through its removal. */
   #isOfPredecessor(kept: KeptRow, rows: TableRows, last: Clock): boolean {
     const { plain, origins, owners } = this.#context;
     const node = originNode(origins.originOf(last.origin));
     const worker = this.#names.all().get(node);
     if (worker === undefined || node === owners.self.node || rows.table.ownerIndex === -1) return false;
-    if (
-      plain
-        .prepare(REMOVED_BETWEEN)
-        .get({ worker, node, clearing: CLEARING.key.of(node), kept: kept.hlc, written: last.hlc }) !== undefined
-    )
-      return true;
-    // An older host of this name takes its machines back together with the name.
+    const removal = plain
+      .prepare(REMOVED_BETWEEN)
+      .get({ worker, node, clearing: CLEARING.key.of(node), kept: kept.hlc, written: last.hlc });
+    if (removal !== undefined) return true;
+    // If an older host with this worker's name returns, it rightly regains its machines together with the name.
     if (worker === owners.self.worker || rows.tombstone(kept.key) !== undefined) return false;
     return this.#records("worker = ?", worker).some(
       ({ hlc, nodes, hashes }) => hlc < kept.hlc && nodes.includes(node) && hashes.has(hashKey(kept.table, kept.key)),
     );
   }
 
-  /** The oldest first. */
+  /** Reads the drop records that match an SQL condition, oldest first. */
   #records(condition: string, value: SqlValue): DropRecord[] {
     const statement = this.#context.plain.prepare(`${RECORDS} AND ${condition} ORDER BY _patina_hlc`);
     return (statement.raw().safeIntegers(true).all(value) as [Hlc, string][]).map(([hlc, detail]) => {

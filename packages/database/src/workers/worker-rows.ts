@@ -1,4 +1,8 @@
-/** A worker's rows, with the host that each came from: those of every table with owners, and of every table of apps with a column for the worker. */
+/**
+ * Finds all rows that belong to a worker, and works out which host each row came from. Several hosts can use one worker
+ * name in succession, so removing an old host must not delete its successor's rows. The search covers every table with
+ * an owner column, and every app table with a worker column.
+ */
 import { type Hlc, hlcToMs, originNode, type RowWrite, type SqlValue } from "@patina/base";
 import { claimantsOfRow, hostOfRow, hostsOf, type NamedHost } from "@patina/endpoints";
 import type { StoreContext } from "../engine.js";
@@ -10,13 +14,13 @@ import type { Workers } from "../tables/workers.js";
 
 export interface WorkerRow {
   readonly table: string;
-  /** By column, in the key's order. */
+  /** The primary key by column name, in key order. */
   readonly key: RowWrite["values"];
   readonly keyValues: readonly SqlValue[];
   readonly hlc: Hlc;
-  /** The nodes of the host that it came from; none if no agent has had the worker's name. */
+  /** The node ids of the host that the row came from. Empty if no agent has ever had the worker's name. */
   readonly nodes: readonly string[];
-  /** These, and for a row that another worker wrote, the nodes of all hosts that had got the name by then. */
+  /** Like `nodes`, but if another worker wrote the row, it also includes every host that had taken the name by then. */
   readonly claimants: readonly string[];
 }
 
@@ -31,7 +35,7 @@ export class WorkerRows {
     this.#orders = orders;
   }
 
-  /** The oldest first. */
+  /** Returns the hosts that have used this worker name, oldest first. */
   hosts(worker: string): NamedHost[] {
     return hostsOf(this.#orders.of(worker), this.#names.nodesNamed(worker));
   }
@@ -54,7 +58,10 @@ export class WorkerRows {
     });
   }
 
-  /** Writes a namesake's row as it is, which makes it this host's. A row that has changed since it was read stays. */
+  /**
+   * Returns a write that takes over a row from another host with the same worker name, by rewriting it unchanged. The
+   * write does nothing if the row has changed since it was read.
+   */
   rewriting({ table, keyValues, hlc }: WorkerRow): RowWrite | undefined {
     const rows = this.#context.engine.rows.get(table);
     const row = this.#context.guard.read(() => rows?.read(keyValues, encodeKey(keyValues)));
@@ -62,7 +69,10 @@ export class WorkerRows {
     return { table, values: writableOf(rows, keyValues, row.values), unlessAfter: hlc };
   }
 
-  /** Whether a row has this worker's name, and came from another host. A write of it counts even if no value changes. */
+  /**
+   * Whether a row has this worker's name but came from another host. Writing such a row gives it a new timestamp even
+   * if no value changes, so that it becomes this host's row.
+   */
   isOfNamesake(
     rows: TableRows,
     key: readonly SqlValue[],
@@ -73,7 +83,9 @@ export class WorkerRows {
     return rows.workerOf(key, values) === worker && !this.#nodesOf(this.hosts(worker), clock).includes(node);
   }
 
-  /** Whether this node has written or deleted a row with this key, and has had no change of any other node since. */
+  /**
+   * Whether this node wrote or deleted a row with this key later than every change it has received from other nodes.
+   */
   wasWrittenAlone(id: string): boolean {
     const { engine, guard, origins, owners } = this.#context;
     const [keyBytes, othersHlc] = [encodeKey([id]), origins.highWater(owners.self.node)];
@@ -84,7 +96,7 @@ export class WorkerRows {
     });
   }
 
-  /** Whether a row of this agent's worker with this clock came from this host. */
+  /** Whether a row that has this worker's name and this timestamp came from this host. */
   isOwn(clock: Pick<Clock, "hlc" | "origin">): boolean {
     const { node, worker } = this.#context.owners.self;
     return this.#nodesOf(this.hosts(worker), clock).includes(node);
@@ -95,20 +107,21 @@ export class WorkerRows {
   }
 }
 
-/** It claims nothing, so its tombstone is forgotten like any other. A row that has changed since it was read stays. */
+/**
+ * Returns a write that deletes a row on its owner's behalf, unless the row has changed since it was read. The write
+ * does not claim the row, because the tombstone of a row that changed its owner could never be purged.
+ */
 export function deletionOf({ table, key, hlc }: WorkerRow): RowWrite {
   return { table, values: key, deleted: true, asOwner: true, unlessAfter: hlc };
 }
 
-/** A row's cells by column, without those that no write may name. */
+/** Returns a row's values by column name, without the hidden columns, which cannot be written. */
 export function writableOf(
   { table }: TableRows,
   key: readonly SqlValue[],
   values: readonly SqlValue[],
 ): RowWrite["values"] {
-  const [names, cells] = [
-    [...table.key, ...table.values.map(({ name }) => name)],
-    [...key, ...values],
-  ];
+  const names = [...table.key, ...table.values.map(({ name }) => name)];
+  const cells = [...key, ...values];
   return Object.fromEntries(names.flatMap((name, at) => (table.writable.has(name) ? [[name, cells[at] ?? null]] : [])));
 }

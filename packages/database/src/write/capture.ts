@@ -1,10 +1,11 @@
 /**
- * Finds the rows that users' SQL touches. TEMP triggers note each touched key, and each row is read once at the end.
- * TEMP triggers belong to one connection, so whole objects and remote changes, which use another, do not pay for them.
+ * Finds out which rows a user's SQL touches, so that they can be given timestamps and replicated. TEMP triggers report
+ * each touched key, and the caller reads each row once at the end. TEMP triggers belong to one connection, so they do
+ * not slow down object writes and replicated changes, which use another.
  *
- * An updated row still has its clock, since users' SQL cannot set it. So triggers report the clock only if the row
- * leaves its key: for a DELETE, and for an UPDATE that moves it. They also report hidden columns then, because a
- * REPLACE deletes the row and writes it again without them.
+ * An updated row still has its old clock (timestamp and hash), because users' SQL cannot set those columns. The
+ * triggers therefore report the clock only when a row leaves its key, through a DELETE or an UPDATE of the key. They
+ * also report the hidden columns then, because a REPLACE deletes the row and inserts it again without them.
  */
 import { AppError, must, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -49,7 +50,7 @@ const NO_KEY = -1n;
 export class Capture {
   readonly #db: Database;
   readonly #hasTrigger: PreparedStatement;
-  /** Tables whose triggers are committed, and tables whose triggers a rollback may have removed again. */
+  /** The tables whose triggers are committed. `#uncommitted` has those whose triggers a rollback may have removed. */
   readonly #watched = new Set<Table>();
   readonly #unsettled = new Set<Table>();
   readonly #tables: readonly Table[];
@@ -71,8 +72,8 @@ export class Capture {
   }
 
   /**
-   * Call it before each statement. A table gets its triggers when SQL first writes to it: those of a thousand tables would take
-   * seconds at every start and schema change.
+   * Ensures that a table has its triggers. Call it before each statement. Triggers are created on demand, because
+   * creating them for a thousand tables would take seconds at every start and schema change.
    */
   watch(table: Table): void {
     if (this.#watched.has(table)) return;
@@ -80,13 +81,13 @@ export class Capture {
     if (this.#hasTrigger.get(table.name) === undefined) createTriggers(this.#db, table, this.#tables.indexOf(table));
   }
 
-  /** Call it between transactions, when no rollback can remove a trigger any more. */
+  /** Records which of the new triggers have been committed. Call it between transactions. */
   settle(): void {
     for (const table of this.#unsettled) if (this.#hasTrigger.get(table.name) !== undefined) this.#watched.add(table);
     this.#unsettled.clear();
   }
 
-  /** Call it after a rollback. Makes the triggers again that it has removed, so that they stay for later transactions. */
+  /** Recreates the triggers that a rollback has removed, so that later transactions can reuse them. */
   restore(): void {
     for (const table of this.#unsettled) this.watch(table);
     this.settle();
@@ -125,7 +126,10 @@ export class Capture {
     return null;
   }
 
-  /** Applies an event: its kind, table, key, then the clock, app, owner and hidden columns of a row that is gone. */
+  /**
+   * Merges one trigger event into `touched`. An event consists of its kind, the table's index and the key. For a row
+   * that is gone, the clock, the app, the owner and the hidden columns follow.
+   */
   #play(event: readonly SqlValue[], touched: Map<string, TouchedRow>): void {
     const table = must(this.#tables[Number(event[1])], "a captured table");
     const rest = 2 + table.key.length;
@@ -168,7 +172,7 @@ function touch(touched: Map<string, TouchedRow>, table: Table, key: readonly Sql
   return row;
 }
 
-/** Two nodes could generate the same key for two rows, and one row would be lost. */
+/** Generated keys are rejected, because two nodes could generate the same key, and one row would replace the other. */
 function keyGenerated({ name, key }: Table): AppError {
   const [column = ""] = key;
   return new AppError("bad-request", `a row of ${name} has no ${column}`, {

@@ -1,4 +1,8 @@
-/** Runs users' SQL as it is, and reads each touched row once afterwards. */
+/**
+ * Runs a user's SQL statements, and works out which rows they have changed. Triggers (`Capture`) report the touched
+ * keys, and each of those rows is then read once and compared with its previous hash. Rows that really changed are
+ * returned as pending rows, which `LocalWriter` turns into a replicated change.
+ */
 import { AppError, must, type SqlValue, type Statement } from "@patina/base";
 import type { Capture, TouchedRow } from "./capture.js";
 import type { Origins } from "../log/origins.js";
@@ -10,11 +14,15 @@ import { bindable } from "../sql/parameters.js";
 import type { StatementCache } from "./statement-cache.js";
 import type { WriteCounter } from "./write-counter.js";
 
-/** Changed rows are read up to this size. It is far beyond the limit of a transaction, whose own error names the exact size. */
+/**
+ * The most bytes of changed rows that are read into memory. It is far above a transaction's size limit, so that most
+ * oversized transactions get the regular error, which states their exact size.
+ */
 const READ_BYTES_MAX = 32 << 20;
 
+/** Limits the cost of a transaction that runs on the main thread. */
 interface Budget {
-  /** Asked before each statement. */
+  /** Whether the transaction has run out of time. It is checked before each statement. */
   readonly isLate: () => boolean;
   readonly counter: WriteCounter;
 }
@@ -46,8 +54,8 @@ export class CapturedWrites {
   }
 
   /**
-   * Runs the statements and returns the rows that they changed. Throws what SQLite throws, and `sql-deadline` beyond the budget: the
-   * caller rolls back.
+   * Runs the statements, and returns the rows that they changed. Throws SQLite's errors, or `sql-deadline` if the
+   * budget is exceeded. The caller must then roll back.
    */
   run(statements: readonly Statement[], budget?: Budget): { pending: PendingRow[]; rowsAffected: number[] } {
     const rowsAffected: number[] = [];
@@ -102,13 +110,14 @@ export class CapturedWrites {
     const before = gone ?? (isMovedHere ? undefined : row?.clock) ?? unknownRow?.clock;
     const app = appBefore === undefined ? rows.appOf(key, row?.values) : appBefore.app;
     const appWas = before === undefined ? undefined : app;
-    const isStill = unknownRow === undefined ? rows.ownerOf(row?.values) : rows.ownerOfUnknown(unknownRow);
-    const ownerBefore = before === undefined ? undefined : ownerWas === undefined ? isStill : ownerWas.owner;
+    const storedOwner = unknownRow === undefined ? rows.ownerOf(row?.values) : rows.ownerOfUnknown(unknownRow);
+    const owner = ownerWas === undefined ? storedOwner : ownerWas.owner;
+    const ownerBefore = before === undefined ? undefined : owner;
     if (row === undefined && before === undefined) return undefined;
     const left = row && this.#leftBy(row, rows, key);
     const isSame = row && left && before && isUnchanged(this.#origins, table, keyBytes, before, left.state);
     if (isSame === true && row && before && !this.#needsStamp(rows, key, { values: row.values, clock: before })) {
-      // A REPLACE dropped the clock, or the row was moved here with the clock of another key.
+      // The values are unchanged. Restore the old clock if a REPLACE cleared it, or if the row came from another key.
       if (row.clock?.hash !== before.hash) rows.stamp(key, before);
       return undefined;
     }

@@ -1,6 +1,7 @@
 /**
- * Hand-overs and claims: writes that only change a row's owner. Each is checked against the row inside the transaction.
- * Only the owner may hand a row over, while any worker may claim it, which ends the owner's epoch.
+ * Prepares the local writes that change only a row's owner, for `LocalWriter`. In a hand-over, the current owner gives
+ * the row to another worker. In a claim, any worker takes the row for itself, typically because the owner is gone. Each
+ * request is checked against the row inside the transaction.
  */
 import { AppError, type Handoff, must, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -56,29 +57,26 @@ export class HandoffWrites {
     values[table.ownerIndex] = to ?? this.#owners.self.worker;
     const update = changedColumns(current.values, values);
     const isClaim = to === undefined;
-    // A claim to a row that this worker already owns matters only if another worker claims it too.
+    // Claiming a row that this worker already owns has an effect only if another worker contests it.
     const isDoubtful = isClaim && this.#owners.conflictLog.isDoubtful(db, table.name, keyBytes, before.epoch);
     if (update.length === 0 && !isDoubtful) return undefined;
     const unknownColumns = unknownColumnsLeft(table, values, current.unknownColumns);
     const app = rows.appOf(key, current.values);
     return {
-      ...{
-        rows,
-        key,
-        keyBytes,
-        before,
-        values,
-        unknownColumns,
-        epoch: before.epoch,
-        hlc: undefined,
-        hasTombstone: false,
-      },
-      ...{
-        state: encodeState(table, values, unknownColumns),
-        appBefore: app,
-        ownerBefore: rows.ownerOf(current.values),
-      },
-      ...{ todo: { update }, ...(isClaim ? { isClaim } : {}) },
+      rows,
+      key,
+      keyBytes,
+      before,
+      values,
+      unknownColumns,
+      epoch: before.epoch,
+      hlc: undefined,
+      hasTombstone: false,
+      state: encodeState(table, values, unknownColumns),
+      appBefore: app,
+      ownerBefore: rows.ownerOf(current.values),
+      todo: { update },
+      ...(isClaim ? { isClaim } : {}),
     };
   }
 }
@@ -91,14 +89,15 @@ function rowsOf({ table: name }: Handoff, tables: ReadonlyMap<string, TableRows>
   });
 }
 
-/** In key order. */
+/** Returns the key's values in key order. The request may give them as a list or by column name. */
 function keyOf({ table, key }: Handoff, columns: readonly string[]): SqlValue[] {
   const given = Array.isArray(key) ? (key as readonly SqlValue[]) : undefined;
   const named = key as Readonly<Record<string, SqlValue>>;
   const size = given?.length ?? Object.keys(named).length;
-  const values = columns.map(
-    (column, i) => given?.[i] ?? (given || !Object.hasOwn(named, column) ? null : named[column]) ?? null,
-  );
+  const values = columns.map((column, i) => {
+    if (given !== undefined) return given[i] ?? null;
+    return Object.hasOwn(named, column) ? (named[column] ?? null) : null;
+  });
   if (size !== columns.length || values.includes(null)) {
     throw new AppError("bad-request", `the key of ${table} is (${columns.join(", ")})`, {
       hint: "Give all of its values, in that order or by column.",

@@ -1,6 +1,8 @@
 /**
- * Commits local writes: one durable transaction for a group, and one version for each write that changed something. The
- * bytes of a change are encoded inside the transaction, and never have to be read back.
+ * Commits the writes of this agent's clients, and turns them into changes for replication. A group of writes shares one
+ * durable SQLite transaction, and each write that changes something gets its own version (sequence number). The writer
+ * checks ownership and size limits, gives each row a timestamp, and updates the change log and the digest. It encodes
+ * the change inside the transaction, so the rows need not be read again to be sent.
  */
 import {
   AppError,
@@ -41,9 +43,9 @@ export interface WriteConnection {
 }
 
 export interface LocalWriterParts {
-  /** With capture triggers, for groups with users' SQL. */
+  /** The connection with capture triggers, for groups that contain users' SQL. */
   readonly captured: WriteConnection;
-  /** Without triggers, for groups of whole objects, whose keys are known beforehand. */
+  /** The connection without triggers, for groups in which all keys are known beforehand. */
   readonly plain: WriteConnection;
   readonly objects: ObjectWrites;
   readonly statements: CapturedWrites;
@@ -68,15 +70,16 @@ export class LocalWriter {
   }
 
   /**
-   * Runs all writes in one durable transaction, with an outcome for each. A write that fails is undone alone. Throws
-   * `store-failed` if the transaction could not be committed: then no write was kept.
+   * Runs all writes in one durable transaction, and returns an outcome for each. A write that fails is rolled back
+   * without affecting the others. Throws `store-failed` if the transaction could not be committed.
    */
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
     const { origins, self, captured, plain, limits } = this.#parts;
     const connection = writes.every(({ kind }) => kind !== "statements") ? plain : captured;
     if (connection === captured) this.#parts.statements.prepare();
     const work = (db: Database): WriteOutcome[] => {
-      origins.indexOf(self, db); // Before any savepoint: a rollback must not take the number back.
+      // The origin's index is assigned outside any savepoint, so that a failed write does not undo it.
+      origins.indexOf(self, db);
       return writes.map((write) => this.#outcome(connection, write, wallMs));
     };
     return writes.every((write) => hardlyEverFails(write, limits))
@@ -107,6 +110,7 @@ export class LocalWriter {
     const pending = withinLimits(objects.pending(write.rows, connection.rows), limits);
     if (write.apps !== undefined) checkApps(pending, write.apps);
     const outcome = this.#finish(db, pending, [pending.length], wallMs);
+    // A write of exactly one object also returns the object's version tag, for later conditional writes.
     const [only, more] = write.rows;
     if (!outcome.ok || only === undefined || more !== undefined || only.deleted === true) return outcome;
     const { change } = outcome;
@@ -114,6 +118,7 @@ export class LocalWriter {
     return tag === undefined ? outcome : { ...outcome, tag };
   }
 
+  /** Authorises the changed rows, stores them under a new version, and encodes the change for peers. */
   #finish(db: Database, wanted: readonly PendingRow[], rowsAffected: number[], wallMs: number): WriteOutcome {
     const { owners, moves, dropped } = this.#parts;
     const { worker } = owners.self;
@@ -134,7 +139,8 @@ export class LocalWriter {
     for (const row of pending) owners.noteWritten(db, row);
     const keys = pending.map(({ rows, keyBytes }) => ({ table: rows.table.name, key: keyBytes }));
     log.append(db, origin, version, keys);
-    this.#remember(pending, hashes); // Only the commit itself can fail from here on, so memory may follow.
+    // From here on, only the commit itself can fail, so it is safe to update the in-memory state.
+    this.#remember(pending, hashes);
     origins.hold(self, Ranges.of(version, version), hlc, db);
     const changes = pending.map(({ rows, keyBytes, epoch, hlc: own, state, appBefore: app, mark }) => {
       return { table: rows.table.name, key: keyBytes, epoch, hlc: own ?? hlc, state, app, ...mark };
@@ -180,18 +186,22 @@ export class LocalWriter {
   }
 }
 
-/** A claim and a hand-over in one write, so that no reader ever sees the row as this worker's. */
+/** Claims a row and hands it over to another worker in one write, so that no reader sees it as this worker's. */
 function claimForOther(owners: Owners, db: Database, row: PendingRow): PendingRow {
   const asOwn = row.values?.with(row.rows.table.ownerIndex, owners.self.worker);
   return { ...owners.authorize(db, { ...row, values: asOwn }), values: row.values };
 }
 
-/** Users' SQL may fail, conditions are meant to fail at times, and a long list may change too many rows. Other writes hardly ever fail. */
+/**
+ * Whether a write is worth trying without a savepoint. Users' SQL can fail, conditions are meant to fail at times, and
+ * a long list may change too many rows. Other writes of objects hardly ever fail.
+ */
 function hardlyEverFails(write: Write, { transactionRowsMax }: StoreLimits): boolean {
   if (write.kind !== "rows" || write.rows.length > transactionRowsMax) return false;
   return write.rows.every(({ condition }) => condition === undefined);
 }
 
+/** Enforces a token's restriction to certain apps. Each row must match both before and after the write. */
 function checkApps(pending: readonly PendingRow[], patterns: readonly string[]): void {
   for (const { rows, key, values, before, appBefore } of pending) {
     const wasOwn = before === undefined || matchesApp(patterns, appBefore);
@@ -211,8 +221,8 @@ function tooLarge(what: string): AppError {
 }
 
 /**
- * Takes the rows that a list of writes changes, and gives up at the first one beyond a limit, before the others cost anything.
- * Throws `transaction-too-large` and `row-too-large`.
+ * Collects the changed rows, and stops at the first row that exceeds a limit, so that no work is spent on the rest.
+ * Throws `transaction-too-large` or `row-too-large`.
  */
 function withinLimits(changed: Iterable<PendingRow>, limits: StoreLimits): PendingRow[] {
   const { transactionRowsMax, transactionBytesMax, rowBytesMax } = limits;

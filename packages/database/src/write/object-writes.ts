@@ -1,6 +1,7 @@
 /**
- * Writes whole objects, without users' SQL and without triggers. Each row is read once and compared, and unchanged rows
- * cost nothing more.
+ * Prepares local writes of whole objects, which give a row as column names and values instead of SQL. The keys are
+ * known in advance, so no triggers are needed to find the affected rows. Each row is read once and compared with the
+ * object. Only rows that change are passed on to `LocalWriter`, which stores and replicates them.
  */
 import { type Hlc, type HlcClock, must, type RowWrite, type SqlValue } from "@patina/base";
 import { isStoredAsIs } from "../tables/affinity.js";
@@ -18,7 +19,7 @@ interface Target {
   readonly rows: TableRows;
   readonly key: readonly SqlValue[];
   readonly keyBytes: Uint8Array;
-  /** All writes of this row in order, if there are several. Each has its own condition, but only one write counts. */
+  /** All writes to this row, if there are several. Every condition is checked, but only `write` is stored. */
   readonly all?: readonly RowWrite[];
 }
 
@@ -36,7 +37,10 @@ export class ObjectWrites {
     this.#origins = origins;
   }
 
-  /** The rows that the writes change, in values or in their given stamps. Throws `sql-error` or `bad-request` for an object that its table cannot take. */
+  /**
+   * Yields the rows whose values or explicit timestamps change. Throws `sql-error` or `bad-request` for an object that
+   * does not fit its table.
+   */
   *pending(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Generator<PendingRow> {
     for (const target of targetsOf(writes, tables)) {
       const row = this.#pendingRow(target);
@@ -61,14 +65,15 @@ export class ObjectWrites {
     const before = current?.clock ?? unknownRow?.clock;
     const last = before ?? tombstone;
     if (last !== undefined && losesTo(write, last)) return undefined;
-    // The same stamp with other values repairs exactly this row, so it must win here and everywhere.
+    // A write that repeats the row's timestamp with other values is a repair. One extra tick makes it win everywhere.
     const isRepeated = stamp !== undefined && last !== undefined && isSame(stamp, last);
     const hlc = isRepeated ? stamp.hlc + 1n : stamp?.hlc;
-    if (hlc !== undefined) this.#clock.observe(hlc); // A later write without a stamp must win too.
-    // Deleting a missing row does nothing, unless the write has a stamp: then a tombstone must beat older writes that
-    // arrive later.
+    // A later write without an explicit timestamp must still win against this one.
+    if (hlc !== undefined) this.#clock.observe(hlc);
+    // Deleting a missing row does nothing, unless the write has a new explicit timestamp. It then leaves a tombstone,
+    // so that older writes which arrive later lose.
     if (deleted === true && before === undefined && (stamp === undefined || isRepeated)) return undefined;
-    // The same values with a later stamp must outrank older writes that arrive later, so the row takes the stamp.
+    // The row takes a later explicit timestamp even if its values stay the same, so that delayed older writes lose.
     const isRaised =
       (stamp !== undefined && !isRepeated) || (current !== undefined && this.#needsStamp(rows, key, current));
     const made = deleted === true ? deletionOf(current) : this.#newState(target, current, before, isRaised);
@@ -92,7 +97,7 @@ export class ObjectWrites {
     };
   }
 
-  /** Checks each condition against the row as the write before would leave it. That version has no tag yet. */
+  /** Checks each condition against the row as the previous write would leave it. Such an interim state has no tag. */
   #checkConditions(writes: readonly RowWrite[], current: StoredRow | undefined): void {
     let [exists, tag] = [current !== undefined, tagAt(current?.clock, this.#origins)];
     for (const write of writes) {
@@ -101,7 +106,7 @@ export class ObjectWrites {
     }
   }
 
-  /** The row with the given values; undefined if it has them already, unless `isRaised` asks for a new stamp. */
+  /** Returns the row's new state, or undefined if the values are unchanged and no new timestamp is needed. */
   #newState(
     { write, rows, key, keyBytes }: Target,
     current: StoredRow | undefined,
@@ -141,7 +146,10 @@ function deletionOf(current: StoredRow | undefined): NewState {
   return { state: undefined, values: undefined, unknownColumns: [], todo: current === undefined ? "stamp" : "delete" };
 }
 
-/** Each row once, since a change has one state per row. The later write counts, unless it has an older stamp. */
+/**
+ * Reduces the writes to one per row, because a change can hold only one state of a row. The last write wins, unless it
+ * has an older explicit timestamp.
+ */
 function targetsOf(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Iterable<Target> {
   if (writes.length === 1) return writes.map((write) => targetOf(write, tables));
   const targets = new Map<string, Target>();

@@ -1,11 +1,12 @@
 /**
- * Whole objects as callers see them: columns by name, and a version tag that a later write can depend on.
+ * Reads a row as an object with named columns, and checks the conditions of conditional writes. Each object has a
+ * version tag, like an HTTP ETag, on which a later write can depend:
  *
  *   read ─► values, tag ─► change values ─► write with the tag ─► written, or `version-mismatch`: read again
  *
- * The tag is the writer's origin and version, so two states of a row never share one. Each node checks conditions
- * against its own rows. Two nodes may accept two writes at the same moment, and the merge keeps the later one. To
- * exclude that, send all writes of a row to one node.
+ * The tag identifies the transaction that wrote the row, so two states of a row never share a tag. Each node checks
+ * conditions only against its own replica, so two nodes can accept conflicting writes at once, of which the later wins.
+ * To rule that out, send all writes of a row to the same node.
  */
 import { AppError, must, type OriginId, type RowCondition, type RowWrite, type SqlValue } from "@patina/base";
 import type { Table } from "../tables/layout.js";
@@ -18,7 +19,7 @@ import { isReserved } from "../sql/reserved.js";
 export interface StoredObject {
   /** Every writable column, in the schema's order. */
   readonly values: Readonly<Record<string, SqlValue>>;
-  /** Undefined only for a row that was written around the engine. */
+  /** Undefined only for a row that was inserted directly into the SQLite file. */
   readonly tag: string | undefined;
   /** Undefined in a table without apps. */
   readonly app?: string | undefined;

@@ -1,7 +1,10 @@
 /**
- * Runs users' SQL on the real database, notes the rows that it changes, and undoes it. The store then writes these rows by key, and
- * never runs the SQL itself. This can take any time, so it belongs in a process that can be killed. It holds the write lock, and
- * nothing else may be written until its result is.
+ * Gives a trial run to users' SQL that is too costly for the agent's main thread. The SQL runs on the real database,
+ * the changed rows are recorded, and the transaction is rolled back. The main thread then writes those rows by key, and
+ * never runs the original SQL.
+ *
+ * A trial can take arbitrarily long, so it runs in a separate process that the agent can kill. It holds the write lock,
+ * and nothing else may be written until its result has been committed.
  */
 import { AppError, type Statement } from "@patina/base";
 import { Database } from "@patina/sqlite";
@@ -22,16 +25,20 @@ import { CapturedWrites } from "./captured-writes.js";
 import { checkLimits } from "./local-writer.js";
 import { StatementCache } from "./statement-cache.js";
 
-/** Only the garbage collector frees a compiled statement, and it is slow to find those that a large cache has kept for a while. */
+/**
+ * The statement cache is kept small. Only the garbage collector frees a compiled statement, and it is slow to collect
+ * statements that have lived in a large cache for a while.
+ */
 const CACHED_MAX = 16;
 
 export interface Rehearsed {
-  /** Writes by key that leave the same rows. */
+  /** Simple writes by key that have the same effect as the user's SQL. */
   readonly statements: readonly Statement[];
   /** One entry for each of the user's statements. */
   readonly rowsAffected: readonly number[];
 }
 
+/** The objects that are reused between trials until the schema changes. */
 interface ForSchema {
   readonly version: string;
   readonly capture: Capture;
@@ -40,7 +47,7 @@ interface ForSchema {
 
 export class Rehearsals {
   readonly #db: Database;
-  /** The names that several hosts have had, once this rehearsal has needed them. */
+  /** The worker names that several hosts have used. They are loaded on demand, once per trial. */
   #sharedNames: ReadonlySet<unknown> | undefined;
   #forSchema: ForSchema | undefined;
 
@@ -51,7 +58,7 @@ export class Rehearsals {
     this.#db.pragma("temp_store = MEMORY");
   }
 
-  /** Throws the error that the store would have for these statements. */
+  /** Runs one trial. Throws the same errors as running the statements on the main thread would. */
   run(statements: readonly Statement[]): Rehearsed {
     const { capture, writes } = this.#prepare();
     this.#sharedNames = undefined;
@@ -97,7 +104,10 @@ export class Rehearsals {
     });
   }
 
-  /** The store decides, so such a row is passed on although it has not changed. */
+  /**
+   * An unchanged row still needs a new timestamp if it came from another host with the same worker name. Only the main
+   * thread can decide that, so all touched rows with a shared worker name are passed on.
+   */
   readonly #mayNeedStamp: NeedsStamp = (rows, key, { values }) => {
     const worker = rows.workerOf(key, values);
     return (
@@ -120,6 +130,6 @@ function upsertOf({ name, key, values }: Table): string {
   const shown = values.filter(({ isHidden }) => !isHidden).map(({ column }) => quoteName(column));
   const all = [...key.map(quoteName), ...shown];
   const action = shown.length === 0 ? "NOTHING" : `UPDATE SET ${shown.map((it) => `${it} = excluded.${it}`).join()}`;
-  // The alias keeps `excluded` right in a table of that name.
+  // Without the alias, `excluded` would be ambiguous in a table that is itself called "excluded".
   return `INSERT INTO ${quoteName(name)} AS stored (${all.join()}) VALUES (${all.map(() => "?").join()}) ON CONFLICT DO ${action}`;
 }

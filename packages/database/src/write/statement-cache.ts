@@ -1,4 +1,8 @@
-/** Users' writes, rewritten and compiled once. If the cache is full, the least recently used go. */
+/**
+ * Compiles users' write statements, and caches them by their SQL text. Before compiling, it redirects a statement to
+ * the table that holds the rows, and optionally adds functions that count its cost and check its values. When the cache
+ * is full, the least recently used statements are evicted.
+ */
 import { AppError, must, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { StoreLimits } from "../sqlite/limits.js";
@@ -14,6 +18,7 @@ export interface CompiledWrite {
   readonly compiled: PreparedStatement<unknown[]>;
   /** The table that it writes. */
   readonly table: Table;
+  /** Whether the statement checks its values against the types of their columns. */
   readonly isTyped: boolean;
   /** Set if the statement counts its cost. */
   readonly checkPlan: CountedSql["checkPlan"] | undefined;
@@ -21,7 +26,9 @@ export interface CompiledWrite {
 
 type FindTable = (name: string) => Table | undefined;
 
-/** The text of all cached statements. Compiled, a statement takes up to fifty times its length. */
+/**
+ * Limits the total text of the cached statements. A compiled statement needs up to fifty times its length in memory.
+ */
 const CACHED_CHARS_MAX = 1 << 20;
 
 export class StatementCache {
@@ -72,8 +79,9 @@ export class StatementCache {
         const compiled = this.#db.prepare<unknown[]>(isTyped ? this.#typed.rewrite(text, table) : text);
         return { compiled, table, isTyped, checkPlan: counted?.checkPlan };
       } catch (thrown) {
-        this.#db.prepare(plain); // A syntax error must quote what the user wrote.
-        // The added terms may have passed one of SQLite's limits.
+        // If the user's own SQL is invalid, this throws an error that quotes it without our additions.
+        this.#db.prepare(plain);
+        // The SQL itself is valid, so the added terms may have exceeded one of SQLite's limits.
         throw counter === undefined ? thrown : tooCostly("cannot be counted");
       }
     } catch (thrown) {

@@ -1,6 +1,7 @@
 /**
- * Applies the rule of each column to the values of a user's write. It has to come before SQLite's own conversion, after which a
- * trigger could no longer tell 007 from 7. So statements call a function around the values that they store:
+ * Validates and converts the values in a user's write according to their columns' types, using `columnValue`. This must
+ * happen before SQLite's own conversion, after which a trigger could no longer tell 007 from 7. Objects are converted
+ * directly, and SQL statements are rewritten to pass each stored value through a function:
  *
  *   UPDATE t SET n = ?   →   UPDATE t SET n = _patina_value(0, ?)
  */
@@ -12,7 +13,7 @@ import { columnValue, type TypedColumn } from "../tables/column-value.js";
 import type { Table } from "../tables/layout.js";
 import { columnUnknown } from "./object.js";
 
-/** Throws `bad-request`, and `sql-error` for an unknown column. */
+/** Converts an object's values. Throws `bad-request` for an invalid value, and `sql-error` for an unknown column. */
 export function typedRow(write: RowWrite, table: Table): RowWrite {
   const values = Object.create(null) as Record<string, SqlValue>;
   for (const [name, value] of Object.entries(write.values)) {
@@ -29,7 +30,7 @@ export function typedRow(write: RowWrite, table: Table): RowWrite {
   return { ...write, values };
 }
 
-/** SQL may have stored a key that the rule refuses, and its row must still be deletable. */
+/** Accepts an invalid key in a deletion, because SQL may have stored such a key, and its row must remain deletable. */
 function keyToDelete(column: TypedColumn, value: SqlValue): SqlValue {
   try {
     return columnValue(column, value);
@@ -39,7 +40,7 @@ function keyToDelete(column: TypedColumn, value: SqlValue): SqlValue {
 }
 
 const VALUE = "_patina_value";
-/** For computed values. A number that SQL has computed is SQL's matter, so only text is checked. */
+/** The function that wraps computed values. It checks only text, and leaves numbers as SQL has computed them. */
 const RESULT = "_patina_result";
 
 export class TypedStatements {
@@ -70,7 +71,7 @@ export class TypedStatements {
   }
 }
 
-/** The function that checks the expression; undefined if it holds no value of the user that its column could change. */
+/** Returns the SQL function that checks the expression, or undefined if the column could not alter a user's value. */
 function checkOf({ kind }: TypedColumn, expression: readonly Token[]): string | undefined {
   if (kind === "any" || kind === "blob") return undefined;
   if (expression.length === 1 && expression[0]?.kind === "parameter") return VALUE;

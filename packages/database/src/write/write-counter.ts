@@ -1,11 +1,14 @@
 /**
- * Counts the cost of users' writes while they run in the agent's own thread, and ends those that pass a limit. Nothing can interrupt
- * SQLite there, so each condition gets functions around it, which throw:
+ * Counts the cost of users' SQL writes while they run on the agent's main thread, and aborts those that exceed a limit.
+ * SQLite cannot be interrupted there, so each WHERE clause is extended with functions that count rows and bytes, and
+ * throw at the limit:
  *
- *   UPDATE t SET a = a || ? WHERE b = ?   →   … WHERE _patina_visit() AND _patina_weigh(octet_length(a)) AND _patina_weigh(octet_length(b))
- *                                               AND (b = ?) AND _patina_rewrite(octet_length(c), …)
+ *   UPDATE t SET a = a || ? WHERE b = ?
+ *   … WHERE _patina_visit() AND _patina_weigh(octet_length(a)) AND _patina_weigh(octet_length(b))
+ *       AND (b = ?) AND _patina_rewrite(octet_length(c), …)
  *
- * SQLite first tests the terms that an index can answer. So each column has its own term, which is among them whenever the user's is.
+ * SQLite first evaluates the terms that it can answer from an index alone. Each column therefore gets a separate
+ * counting term, which is evaluated at that stage whenever the user's term for the column is.
  */
 import { AppError, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -20,11 +23,13 @@ const VISIT = "_patina_visit";
 const WEIGH_GIVEN = "_patina_weigh_given";
 const WEIGH = "_patina_weigh";
 const REWRITE = "_patina_rewrite";
+/** The kinds of tokens through which a statement supplies values of its own. */
 const GIVEN = ["parameter", "string", "blob"];
 
 /**
- * Steps of a plan that test each row that they pass. Under MULTI-INDEX OR, SQLite passes any number of rows before it tests the whole
- * condition, and ANY skips through an index. The list and the sorting come from ORDER BY and LIMIT.
+ * The steps of a query plan that evaluate the counting functions for every row that they visit. MULTI-INDEX OR is
+ * excluded because it can visit any number of rows before it evaluates the whole condition, and ANY because it skips
+ * through an index. The list and sorting steps come from ORDER BY and LIMIT.
  */
 const COUNTED_STEP = /^(?:(?:SEARCH|SCAN) (?!.*ANY\()|LIST SUBQUERY|CREATE BLOOM FILTER|USE TEMP B-TREE)/;
 
@@ -39,7 +44,9 @@ export class WriteCounter {
   readonly #cheap: CheapWrites;
   #visits = 0;
   #bytes = 0;
+  /** The most copies that the current statement makes of one value for each row. */
   #copies = 0;
+  /** The size of the current statement's text and parameters. */
   #givenBytes = 0;
 
   constructor(db: Database, cheap: CheapWrites) {
@@ -74,13 +81,14 @@ export class WriteCounter {
     if (this.#copies === Infinity) throw tooCostly("has a cost that cannot be counted");
   }
 
-  /** For a statement that `beginStatement` has accepted. */
+  /** Adds the counting functions to a statement that `beginStatement` has accepted. */
   rewrite(sql: string, table: Table): CountedSql {
     const tokens = tokenize(sql);
     while (tokens.at(-1)?.text === ";") tokens.pop();
     const counted = withCounts(sql, tokens, table);
     if (!isWord(tokens[0], "UPDATE", "DELETE")) return { sql: counted, checkPlan: () => undefined };
-    // SQLite plans anew for some values, and with OR it may then choose several indexes.
+    // SQLite may choose a new plan for other parameter values. With OR, that plan could use several indexes, so it is
+    // checked before every run.
     const mayChange = tokens.some((token) => isWord(token, "OR"));
     let plan: PreparedStatement<unknown[], { detail: string }> | undefined;
     let isSettled = false;
@@ -96,7 +104,7 @@ export class WriteCounter {
   }
 }
 
-/** Gives every UPDATE and DELETE a WHERE that counts, also the UPDATE of an upsert. */
+/** Adds a counting WHERE clause to every UPDATE and DELETE, including the DO UPDATE of an upsert. */
 function withCounts(sql: string, tokens: readonly Token[], table: Table): string {
   const outer = tokens.filter(({ depth }) => depth === 0);
   const { named, others } = lengthsOf(tokens, table);
@@ -106,11 +114,13 @@ function withCounts(sql: string, tokens: readonly Token[], table: Table): string
     const next = outer.findIndex((token, i) => i > at && isWord(token, "ON", "ORDER", "LIMIT"));
     const clause = outer.slice(at, next === -1 ? undefined : next);
     const end = clause.at(-1)?.end ?? verb.end;
-    // The text bounds the rows of an upsert, and each row copies only its own values, unless the UPDATE has further ones.
+    // An upsert's rows are listed in its text, so they need not be counted. Each row copies only its own values, unless
+    // the DO UPDATE clause has parameters or literals, which are then copied for every row.
     const usesGiven = tokens.some(({ kind, start }) => start > verb.start && GIVEN.includes(kind));
     const where = clause.find((token) => isWord(token, "WHERE"));
     const terms = [
-      ...(at === 0 ? [`${VISIT}()`] : usesGiven ? [`${WEIGH_GIVEN}()`] : []),
+      ...(at === 0 ? [`${VISIT}()`] : []),
+      ...(at > 0 && usesGiven ? [`${WEIGH_GIVEN}()`] : []),
       ...named.map((length) => `${WEIGH}(${length})`),
       ...(where === undefined ? [] : [`(${sql.slice(where.end, end)})`]),
       // An UPDATE writes the whole row again, also the columns that it does not name.
@@ -122,7 +132,10 @@ function withCounts(sql: string, tokens: readonly Token[], table: Table): string
   return rewritten + sql.slice(from);
 }
 
-/** SQLite knows the length of a stored value without reading it. A generated column may be made of any other. */
+/**
+ * Returns SQL for the lengths of the columns that the statement names, and of all others. SQLite knows a stored value's
+ * length without reading it. Naming a generated column counts as naming all columns, since it may use any of them.
+ */
 function lengthsOf(tokens: readonly Token[], table: Table): { named: string[]; others: string[] } {
   const names = new Set(tokens.map((token) => foldName(nameOf(token) ?? "")));
   const isNamed = (name: string): boolean => names.has(foldName(name));

@@ -1,4 +1,8 @@
-/** The checkpoint part of an agent's API. */
+/**
+ * Implements the checkpoint routes of an agent's API, behind commands such as `patina checkpoint create` and `verify`.
+ * It forwards each request to the parts that `service.ts` has set up, and reports failures to the agent's log and
+ * metrics. A "drill" is a test restore, and a "proof" is the record of its success.
+ */
 import type { CheckpointsPort } from "@patina/api";
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
 import {
@@ -15,19 +19,20 @@ import { newBytes } from "@patina/system";
 import type { DeltaThread } from "./taking/delta-thread.js";
 import { verifyByRestore } from "./restoring/restore-aside.js";
 
-/** Present when an object store is configured. */
+/** The parts that do the work. They exist only if an object store is configured. */
 export interface CheckpointParts {
   readonly objects: ObjectStore;
   readonly cluster: string;
   readonly takeBase: () => Promise<Manifest>;
   readonly deltas: DeltaThread;
   readonly drill: (id: string) => Promise<Proof>;
+  /** Returns the members' announcements of their newest checkpoints. */
   readonly notes: () => readonly CheckpointNote[];
   readonly status: { look(): { readonly behindSeconds: number } };
   readonly onFailed: (work: "take" | "drill", error: unknown) => void;
 }
 
-/** These refuse a request, and say nothing about the checkpoints. */
+/** These errors reject a request, but do not mean that anything is wrong with the backup. */
 const REFUSALS = new Set<ErrorCode>(["bad-request", "checkpoint-unknown", "not-ready", "too-many"]);
 
 export function isRefusal(thrown: unknown): boolean {
@@ -37,7 +42,7 @@ export function isRefusal(thrown: unknown): boolean {
 export class Checkpoints implements CheckpointsPort {
   readonly #parts: CheckpointParts | undefined;
 
-  /** Undefined without an object store: then every call throws. */
+  /** `parts` is undefined if the agent has no object store, in which case every method throws. */
   constructor(parts: CheckpointParts | undefined) {
     this.#parts = parts;
   }
@@ -71,10 +76,12 @@ export class Checkpoints implements CheckpointsPort {
     return this.#configured().notes();
   }
 
+  /** How long the oldest change has been waiting for a checkpoint. */
   waitingMs(): number {
     return Math.ceil(this.#configured().status.look().behindSeconds * 1000);
   }
 
+  /** Counts, for each table, the rows that have changed since this checkpoint. */
   async beyond(id: string): Promise<Readonly<Record<string, number>>> {
     const { objects, cluster, deltas } = this.#configured();
     return deltas.countBeyond((await readManifest(objects, cluster, id)).holdings);
@@ -102,7 +109,10 @@ export class Checkpoints implements CheckpointsPort {
   }
 }
 
-/** Writes a small object that no other store has, and returns its key. */
+/**
+ * Writes a small object under a random key, and returns the key. A command that finds the object knows that it uses the
+ * same store as the agent.
+ */
 export async function writeProbe(objects: ObjectStore, cluster: string): Promise<string> {
   const key = probeKey(cluster, Buffer.from(newBytes(16)).toString("hex"));
   await objects.putIfAbsent(key, Buffer.from('{"fmt":1}'));

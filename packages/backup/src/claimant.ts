@@ -1,8 +1,15 @@
-/** How an agent shows to a store which fleet it belongs to. */
+/**
+ * An object store records which fleet owns its checkpoints, so that another fleet cannot write there by mistake. This
+ * file derives an agent's side of that check from its TLS credentials: the CAs that it trusts, and its node id. The
+ * result is called a claimant.
+ */
 import type { Claimant } from "@patina/checkpoint";
 import { authorityOf, type Credentials, fingerprintsOf } from "@patina/security";
 
-/** Fleets without certificates cannot be told apart, and their nodes get new ids with new disks. */
+/**
+ * All fleets without TLS share this identity. They have no CA to tell them apart, and their node ids change with each
+ * new disk.
+ */
 export const PLAINTEXT: Claimant = { authorities: ["plaintext"], nodes: [] };
 
 export function claimantOf(credentials: Credentials | undefined): Claimant {

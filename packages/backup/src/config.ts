@@ -1,4 +1,7 @@
-/** The `[checkpoint]` section of an agent's configuration. */
+/**
+ * The `[checkpoint]` section of an agent's configuration. It says where the cluster's backups are stored, when they are
+ * taken, and how long they are kept. An agent without this section takes no checkpoints.
+ */
 import { RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
 import { validate } from "node-cron";
 import { z } from "zod";

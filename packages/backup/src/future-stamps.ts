@@ -1,4 +1,8 @@
-/** The finding of an agent whose database has stamps from the future. All its writes are stamped above them. */
+/**
+ * Builds the warning for an agent whose database has timestamps in the future, for example after its clock was wrong.
+ * Each new write gets an even later timestamp, so other agents hold back this agent's writes until that time has come.
+ * The result is undefined if the timestamps are fine.
+ */
 import { hlcToMs } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { SqliteStore } from "@patina/database";

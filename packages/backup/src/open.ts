@@ -1,4 +1,8 @@
-/** Connects an agent with the object store of its checkpoints: before its data directory is opened, and once it runs. */
+/**
+ * The two entry points through which a starting agent sets up its backup. `restoreIfNecessary` runs before the data
+ * directory is opened, and restores it from a checkpoint if it is empty or was rolled back. `startCheckpoints` runs
+ * afterwards, and starts the service that takes and tests checkpoints.
+ */
 import type { AppError } from "@patina/base";
 import type { ObjectStore } from "@patina/checkpoint";
 import { type DataDir, noteWait, type Wait } from "@patina/data-dir";
@@ -16,10 +20,16 @@ import { CheckpointService, type StoreAtStart } from "./service.js";
 import { openStore } from "./store/open-store.js";
 import type { StoreLocation } from "./store/store-setting.js";
 
-/** How long an agent with data waits at its start to hear of a newer generation. `GenerationWatch` goes on asking while it serves. */
+/**
+ * How long a starting agent that has data waits for the store to report a restore. After that it serves, and
+ * `GenerationWatch` keeps asking.
+ */
 const LOOK_WITHIN_MS = 3000;
 
-/** Restores the data directory if necessary. */
+/**
+ * Returns the generation in which the agent starts, and what happened on the way. It may wait indefinitely for the
+ * store.
+ */
 export async function restoreIfNecessary(
   config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
   credentials: Credentials | undefined,
@@ -30,7 +40,8 @@ export async function restoreIfNecessary(
   let damageAtStart: string | undefined;
   let whyUnread: string | undefined;
   const { store, key_file: keyFile } = config.checkpoint ?? {};
-  let isNoted = true; // An earlier process may have left its note.
+  // While the agent waits, a local note says why. An earlier process may have left one, so the first call clears it.
+  let isNoted = true;
   const note = (wait?: Wait): void => {
     if (isNoted || wait !== undefined) noteWait(config.node_dir, wait);
     isNoted = wait !== undefined;
@@ -60,13 +71,17 @@ export async function restoreIfNecessary(
   return { generation, damageAtStart, whyUnread, restored };
 }
 
+/** Returns undefined if no object store is configured. */
 export function startCheckpoints(
   parts: StoreAtStart & {
     readonly config: RecoveryConfig;
     readonly objects: ObjectStore | undefined;
-    /** Where `objects` is at present, which a move changes. Default: as configured. */
+    /**
+     * The current URL and key file of `objects`, which change when the fleet moves to another store. The default is the
+     * configuration.
+     */
     readonly location?: StoreLocation | undefined;
-    /** Has the present certificates; undefined for plaintext. */
+    /** Supplies the current certificates. It is undefined if the agent runs without TLS. */
     readonly watch: { readonly credentials: Credentials; follow(onRenewed: () => void): void } | undefined;
     readonly store: SqliteStore;
     readonly driver: RunningAgent;

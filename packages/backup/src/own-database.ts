@@ -1,4 +1,8 @@
-/** Keeps another fleet's database out of this one. Like a store, a database knows its fleet by the cluster's authorities. */
+/**
+ * Keeps an agent from starting with another fleet's database, for example on a host that was moved from staging to
+ * production. Each database records its node and the cluster's CAs. If the agent trusts none of those CAs, it asks the
+ * object store whether its fleet ever used one of them.
+ */
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { authoritiesOf, DATABASE_FILE, type ObjectStore, standingOf } from "@patina/checkpoint";
@@ -8,10 +12,10 @@ import type { Logger } from "@patina/telemetry";
 import type { RecoveryConfig } from "./config.js";
 import { answerWithin } from "./restoring/store-wait.js";
 
-/** An agent with data starts without its store. */
+/** The timeout for asking the store. An agent that has data must be able to start while the store is down. */
 const ANSWER_WITHIN_MS = 3000;
 
-/** Throws `data-dir-foreign`. */
+/** Throws `data-dir-foreign` if the database belongs to another fleet. */
 export async function refuseForeignDatabase(
   { node_dir: nodeDir, cluster }: Pick<RecoveryConfig, "node_dir" | "cluster">,
   credentials: Credentials | undefined,
@@ -21,11 +25,13 @@ export async function refuseForeignDatabase(
   if (credentials === undefined) return;
   const [mark, own] = [fleetMarkIn(path), markOf(credentials)];
   if (mark === undefined || mark.authorities.some((it) => own.authorities.includes(it))) return;
-  // A host that was off during a rotation looks the same. If the store cannot tell, such a host is known by its unchanged node.
+  // A host that was down during a CA rotation also has unknown CAs in its database. If the store cannot settle the
+  // question, accept the database provided that its node id matches the certificate.
   const isKnown =
     objects &&
     (await answerWithin(isKnownTo(objects, cluster.name, mark, own), ANSWER_WITHIN_MS, objects).catch(() => undefined));
-  if (isKnown ?? mark.node === own.node) return;
+  const isOwnFleet = isKnown ?? mark.node === own.node;
+  if (isOwnFleet) return;
   throw new AppError(
     "data-dir-foreign",
     `${path} belongs to another fleet: its authority is unknown to this ${cluster.name}`,
@@ -35,7 +41,10 @@ export async function refuseForeignDatabase(
   );
 }
 
-/** Undefined unless the store is this fleet's. */
+/**
+ * Whether the store's records show that the database belongs to this fleet. Undefined if the store itself is not this
+ * fleet's.
+ */
 async function isKnownTo(
   objects: ObjectStore,
   cluster: string,
@@ -48,7 +57,10 @@ async function isKnownTo(
   return (await standingOf(objects, cluster, { authorities: mark.authorities, nodes })) === "own";
 }
 
-/** Marks an open database now, and with each new certificate. After a failure the next start does it. */
+/**
+ * Records the node and its CAs in an open database, now and after each certificate renewal. If that fails, the next
+ * start tries again.
+ */
 export function keepFleetMark(
   path: string,
   watch: { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void },

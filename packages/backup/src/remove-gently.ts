@@ -1,4 +1,7 @@
-/** Deletes a large file in steps. When a file system frees a gigabyte at once, every flush on it waits 80 to 300 ms. */
+/**
+ * Deletes a large file, such as a temporary copy of the database, by truncating it in steps. When a file system frees a
+ * gigabyte at once, every flush on it waits 80 to 300 ms, which would stall the agent's writes.
+ */
 import { existsSync } from "node:fs";
 import { rm, stat, truncate } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";

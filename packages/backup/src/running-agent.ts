@@ -1,9 +1,13 @@
-/** The parts of a running agent that checkpoints use. */
+/**
+ * The part of a running agent that the backup code depends on. The backup needs the member list to share out its work,
+ * writes to announce new checkpoints, and events to notice when replicas differ.
+ */
 import type { AgentEvent } from "@patina/replication";
 import type { Write, WriteOutcome } from "@patina/base";
 import type { Member } from "@patina/membership";
 
 export interface RunningAgent {
+  /** `hasSynced` is true once the agent has caught up with the other members. */
   readonly agent: { readonly hasSynced: boolean };
   members(): readonly Member[];
   write(write: Write): Promise<WriteOutcome>;

@@ -1,6 +1,7 @@
 /**
- * Notices that the members' checkpoints do not arrive in this agent's object store. Each agent may then have a store of its own, such as a
- * directory on its disk, and the region could not be restored from any of them.
+ * Detects that the members of a cluster do not share one object store, for example because each has a directory on its
+ * own disk. The region could then not be restored from any of them. Members announce their checkpoints in the
+ * replicated database, so the agent regularly checks that the newest announced checkpoint exists in its own store.
  */
 import { manifestKey, type ObjectStore, partsOfId } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
@@ -16,9 +17,12 @@ export interface SeparateStoreOptions {
 }
 
 const LOOK_EVERY_MS = 30_000;
-/** In a larger cluster each member looks less often, since each look costs money. */
+/** With more members than this, each one checks proportionally less often, because store requests cost money. */
 const LOOKING_AT_ONCE = 15;
-/** Members take turns, so the newest checkpoint is at times this agent's own, and finding one does not show that the stores are the same. */
+/**
+ * The problem clears only after this long without a missing checkpoint. One successful check proves nothing, because
+ * the newest checkpoint is sometimes this agent's own.
+ */
 const MISSED_FOR_MS = 10 * 60_000;
 
 export class SeparateStore {
@@ -30,7 +34,7 @@ export class SeparateStore {
     this.#options = options;
   }
 
-  /** Looks for the newest checkpoint that the members know, unless it was looked for lately. Throws as the object store does. */
+  /** Checks that the newest announced checkpoint exists, unless that was checked recently. Store errors are thrown. */
   async look(): Promise<void> {
     const { objects, cluster, notes, others, nowMs } = this.#options;
     const now = nowMs();
@@ -47,7 +51,7 @@ export class SeparateStore {
     else if (now - (this.#missing?.atMs ?? -Infinity) > MISSED_FOR_MS) this.#missing = undefined;
   }
 
-  /** The fault in words; undefined without one. */
+  /** The message for `patina status`, or undefined if all is well. */
   get fault(): string | undefined {
     if (this.#missing === undefined) return undefined;
     const { objects } = this.#options;

@@ -1,4 +1,8 @@
-/** Puts together an agent's checkpoint work: taking, test restores, repairs, pruning, the answers of its API, and the watch for a restore. */
+/**
+ * Creates and connects all backup components of a running agent. They take checkpoints, run test restores ("drills"),
+ * repair and prune the backup, serve the checkpoint API, and watch the object store for an operator's restore. Most
+ * components have a `fault` property, which the agent reports to `patina status`.
+ */
 import type { AppError } from "@patina/base";
 import {
   type Claimant,
@@ -34,9 +38,9 @@ import { StoreClock } from "./store-clock.js";
 import { StoreOwnership } from "./store-ownership.js";
 import { Taking } from "./taking/taking.js";
 
-/** What this agent found when it started. */
+/** What the agent found out about the object store during startup. */
 export interface StoreAtStart {
-  /** The damage that made it copy from a member; undefined without any. */
+  /** The damage that made the agent copy its data from a member, if there was any. */
   readonly damageAtStart: string | undefined;
   /** Why the store could not be read; undefined if it was. */
   readonly whyUnread: string | undefined;
@@ -46,10 +50,11 @@ export interface CheckpointServiceOptions extends StoreAtStart {
   readonly objects: ObjectStore;
   /** Opens the same store again, as a new host would. */
   readonly openAfresh: () => Promise<ObjectStore>;
+  /** Returns this agent's current fleet identity, with which it shows that it may write to the store. */
   readonly claimant: () => Claimant;
-  /** Bases and test restores run in processes of their own, which open the object store again with this. */
+  /** The store's URL and key file. Bases and test restores run in child processes, which open the store themselves. */
   readonly location: { readonly store: string; readonly keyFile: string | undefined };
-  /** Undefined to delete no checkpoint. */
+  /** The retention policy, or undefined to keep all checkpoints. */
   readonly retention: RetentionName | undefined;
   /** When to check for due checkpoints, in cron's syntax; undefined to take checkpoints only on request. */
   readonly schedule: string | undefined;
@@ -63,7 +68,10 @@ export interface CheckpointServiceOptions extends StoreAtStart {
   readonly onFatal: (error: AppError) => void;
 }
 
-/** Shorter than the period of deltas, so that the watch sees the note of each one, and need not read its manifest. */
+/**
+ * How often `LostWritesWatch` runs. Deltas are less frequent, so the watch sees each delta's announcement, and need not
+ * read its manifest.
+ */
 const COMPARE_EVERY_SECONDS = 5;
 
 const FAILED = {
@@ -157,11 +165,15 @@ export class CheckpointService {
     this.#scheduler = schedule === undefined ? undefined : this.#start(schedule, options, maintain);
   }
 
+  /** Whether this host is still accepted by its cluster, and the store belongs to its fleet. */
   get #isEntitled(): boolean {
     return this.shutOut.fault === undefined && this.ownership.fault === undefined;
   }
 
-  /** It has a timer of its own, since it also runs without a schedule, and on a full disk. */
+  /**
+   * This watch has its own timer, because it must also run when the scheduler does not: without a schedule, or on a
+   * full disk.
+   */
   #watchLostWrites(options: CheckpointServiceOptions, others: () => string[]): [LostWritesWatch, Stop] {
     const watch = new LostWritesWatch({
       ...options,
@@ -280,13 +292,15 @@ export function aliveIn(members: ReturnType<RunningAgent["members"]>): string[] 
   return members.flatMap(({ nodeId: node, state }) => (state === "alive" ? [node] : []));
 }
 
-/** Tells all members of a new checkpoint. */
+/** Announces a new checkpoint to all members, through a replicated table. */
 async function note(driver: RunningAgent, store: SqliteStore, manifest: Manifest): Promise<void> {
   const { id, level, takenAtMs: atMs } = manifest;
   await write(driver, store, { level, manifest: id, atMs });
 }
 
-/** Tells all members that a base was restored, unless they know of a newer one. `atMs` is the object store's time. */
+/**
+ * Announces that a base has passed a test restore, unless a newer base already has. `atMs` is the object store's time.
+ */
 async function noteVerified(driver: RunningAgent, store: SqliteStore, { base, atMs }: Proof): Promise<void> {
   const before = store.checkpoints.list().find(({ level }) => level === "verified")?.manifest ?? "";
   const isNews = base >= before || isFutureDated(partsOfId(before)?.takenAtMs ?? 0, atMs);
@@ -299,7 +313,7 @@ async function write(driver: RunningAgent, store: SqliteStore, noted: Checkpoint
   if (!outcome.ok) throw outcome.error;
 }
 
-/** Remembers the last answer, since a manifest never changes. */
+/** Caches the result for the most recent id, which is safe because a manifest never changes. */
 function rememberLast(look: (id: string) => Promise<string>): (id: string) => Promise<string> {
   let last: { readonly id: string; readonly found: string } | undefined;
   return async (id) => {

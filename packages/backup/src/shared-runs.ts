@@ -1,6 +1,7 @@
 /**
- * Runs one job at a time. All callers that arrive during a run share the next one, so a result is never older than the request
- * for it.
+ * Runs an asynchronous job so that runs never overlap. Callers that arrive during a run all share the following run, so
+ * a result is never older than the request for it. For example, an operator who requests a checkpoint while one is
+ * being taken gets a new one, which includes all writes up to the request.
  */
 export class SharedRuns<T> {
   readonly #work: () => Promise<T>;

@@ -1,4 +1,8 @@
-/** Learns from the store that this host was revoked or rotated out, and leaves a notice there for other revoked hosts. */
+/**
+ * Detects that this host is shut out of its cluster, which means that it was revoked or that its CA was replaced. The
+ * members reject such a host's connections, so it may only be able to learn this from the object store. On all other
+ * hosts, the watch writes a notice to the store for each revoked host.
+ */
 import { AppError } from "@patina/base";
 import { authoritiesOf, type Claimant, hasNotice, type ObjectStore, postNotices, readSpare } from "@patina/checkpoint";
 import { HOST_REVOCATIONS, type SqliteStore, TOKENS } from "@patina/database";
@@ -10,13 +14,15 @@ export interface ShutOutWatchOptions {
   readonly store: Pick<SqliteStore, "cluster" | "read" | "tableDigests">;
   readonly nodeId: string;
   readonly claimant: () => Claimant;
-  /** No other member answers. */
+  /** Whether no other member is responding. */
   readonly isAlone: () => boolean;
   readonly onFailed: (error: unknown) => void;
 }
 
 const LOOK_EVERY_SECONDS = 5;
-/** A host that is shut out loses its peers, so a lone agent asks the store more often. */
+/**
+ * A host that is shut out loses its peers, so a lone agent asks the store every 30 seconds, and others only every hour.
+ */
 const ASK_EVERY_LOOKS = { alone: 6, amongMembers: 720 } as const;
 
 export function revokedNodesIn(store: Pick<SqliteStore, "cluster" | "read">): string[] {
@@ -28,7 +34,10 @@ export class ShutOutWatch {
   readonly close: Stop;
   #looks = 0;
   #fault: string | undefined;
-  /** The digest of the tokens when notices were last posted, and how many these were. */
+  /**
+   * The digest of the tokens table, which holds the revocations, when notices were last written, and the number of
+   * revoked nodes then.
+   */
   #posted: { readonly digest: string | undefined; readonly count: number } = { digest: undefined, count: 0 };
 
   constructor(options: ShutOutWatchOptions) {
@@ -38,12 +47,15 @@ export class ShutOutWatch {
     void look();
   }
 
-  /** The fault in words; undefined without one. */
+  /** The message for `patina status` if this host is shut out, and otherwise undefined. */
   get fault(): string | undefined {
     return this.#fault;
   }
 
-  /** Agents that still have each other stay ready, so that one host with the wrong files cannot take a cluster out of service. */
+  /**
+   * The reason why the agent is not ready, if it is shut out and alone. Agents that still reach each other stay ready,
+   * so that one host with wrong certificate files cannot take a whole cluster out of service.
+   */
   get whyUnready(): AppError | undefined {
     if (this.#fault === undefined || !this.#options.isAlone()) return undefined;
     return new AppError("agent-unreachable", this.#fault, { hint: "See ops/guide/operate/revoke.md." });
@@ -72,7 +84,7 @@ export class ShutOutWatch {
     if (digest === this.#posted.digest) return;
     const { name } = store.cluster;
     const nodes = revokedNodesIn(store);
-    // This host may have been revoked itself since it last asked.
+    // A revoked host must not write notices, and this host may have been revoked since it last asked.
     if (nodes.length > this.#posted.count && !(await hasNotice(objects, name, nodeId)))
       await postNotices(objects, name, nodes);
     this.#posted = { digest, count: nodes.length };

@@ -1,6 +1,8 @@
 /**
- * The age and backlog of a cluster's checkpoints, as its members know them. The object store is not asked, so a store that lost
- * its content or refuses writes shows up here.
+ * Tracks how current a cluster's backup is, for metrics and `patina status`: the age of the newest checkpoint, and how
+ * long changes have been waiting for the next one (the backlog). It works from the checkpoints that members announce in
+ * the replicated database, rather than from the object store. It therefore still reports when the store has lost its
+ * content or rejects writes.
  */
 import { asAppError } from "@patina/base";
 import { isFutureDated, partsOfId, type Proof } from "@patina/checkpoint";
@@ -13,17 +15,22 @@ export interface CheckpointStatusOptions {
   readonly clock: Pick<StoreClock, "estimateMs" | "doubt">;
   /** Reads the digest of the checkpoint that was the newest when this process started. */
   readonly digestIn: (checkpoint: string) => Promise<string>;
-  /** That digest could not be read, so the backlog from before the start is unknown. */
+  /** Called if that digest cannot be read, in which case the backlog from before the start is unknown. */
   readonly onUnread: (error: unknown) => void;
 }
 
-/** As in the alert `PatinaCheckpointBehind`. One failed attempt among many is no fault. */
+/**
+ * Failures count as a problem only above this backlog, so that a single failed attempt does not. The alert
+ * `PatinaCheckpointBehind` has the same limit.
+ */
 const BEHIND_SECONDS_MAX = 60;
 
-/** The next member has had its turn by then. */
+/** The backlog above which a failed attempt gives an early warning. By then the next member has had its turn. */
 const REFUSED_SECONDS_MAX = 15;
 
-/** Deltas go on meanwhile, and other members try too. */
+/**
+ * Failing bases are reported only after this time, because deltas continue meanwhile, and another member may succeed.
+ */
 const BASE_FAILS_FOR_MS_MAX = 15 * 60_000;
 
 const REASON_CHARS_MAX = 400;
@@ -33,9 +40,9 @@ export class CheckpointStatus {
   readonly #clock: Pick<StoreClock, "estimateMs" | "doubt">;
   readonly #digestIn: (checkpoint: string) => Promise<string>;
   readonly #onUnread: (error: unknown) => void;
-  /** The digest of the newest checkpoint, and since when the data differs from it. */
+  /** The id and digest of the newest checkpoint, and the time since which the data has differed from it. */
   #covered = { manifest: "", digest: "", changedAtMs: undefined as number | undefined };
-  /** The checkpoints that were dated in the future at the last look. */
+  /** The checkpoints that were dated in the future at the last measurement. */
   #datedAhead: readonly string[] = [];
   #lastDrill: Proof | undefined;
   #failures = { take: 0, drill: 0, prune: 0, check: 0 };
@@ -43,7 +50,10 @@ export class CheckpointStatus {
   #failedAfter: string | undefined;
   /** The reason for that failure. */
   #failure = "";
-  /** The first of the failed bases since the newest one, and the reason of the last. */
+  /**
+   * The current series of failed bases: the id of the last successful base, the time of the first failure, and the
+   * latest reason.
+   */
   #failedBase: { readonly after: string | undefined; readonly atMs: number; readonly reason: string } | undefined;
 
   constructor({ store, clock, digestIn, onUnread }: CheckpointStatusOptions) {
@@ -60,7 +70,7 @@ export class CheckpointStatus {
     this.#failure = reasonOf(error);
   }
 
-  /** Returns the outcome of the base. */
+  /** Awaits a base that is being taken, and records it if it fails. The result or error is passed on. */
   async watchBase<T>(taking: Promise<T>): Promise<T> {
     try {
       return await taking;
@@ -78,7 +88,10 @@ export class CheckpointStatus {
     return this.#store.checkpoints.list().find(({ level }) => level === "base")?.manifest;
   }
 
-  /** Set while no member replaces a base that has failed here, or changes wait for a checkpoint that this agent cannot take. */
+  /**
+   * The message for `patina status` if this agent's checkpoints have been failing for a while, and no other member has
+   * stepped in.
+   */
   get fault(): string | undefined {
     const base = this.#failedBase;
     if (
@@ -92,7 +105,10 @@ export class CheckpointStatus {
     return `the backup is more than a minute behind, because checkpoints are failing: ${this.#failure}`;
   }
 
-  /** Set from a failed attempt until any member takes a checkpoint, so that an operator need not wait a minute to hear of it. */
+  /**
+   * An early warning after a failed attempt, so that an operator need not wait a minute for `fault`. It clears when any
+   * member takes a checkpoint.
+   */
   get refusal(): string | undefined {
     if (this.#failedAfter !== this.#covered.manifest || this.look().behindSeconds <= REFUSED_SECONDS_MAX)
       return undefined;
@@ -103,7 +119,10 @@ export class CheckpointStatus {
     this.#lastDrill = proof;
   }
 
-  /** Called regularly. The interval limits how exactly the backlog is known. */
+  /**
+   * Updates and returns the ages and the backlog. Call it regularly, because the backlog is only as precise as the
+   * interval.
+   */
   look(): CheckpointStanding {
     const nowMs = this.#clock.estimateMs();
     const notes = this.#notesUpTo(nowMs);
@@ -125,8 +144,9 @@ export class CheckpointStatus {
   }
 
   /**
-   * The store dates each checkpoint, so a new one from the future may mean that the store's clock was set forward. The estimate would
-   * lag for up to an hour, and no checkpoint would count meanwhile.
+   * Returns the announcements that are not dated in the future. A new one from the future may mean that the store's
+   * clock was set forward, so the clock is read again. Otherwise its estimate would lag for up to an hour, and every
+   * checkpoint would be ignored meanwhile.
    */
   #notesUpTo(nowMs: number): CheckpointNote[] {
     const notes = this.#store.checkpoints.list();
@@ -136,7 +156,10 @@ export class CheckpointStatus {
     return notes.filter(({ manifest }) => !ahead.includes(manifest));
   }
 
-  /** A checkpoint that appears while this process runs covers the data of about this moment. */
+  /**
+   * Tracks when the data first differed from the newest checkpoint. A newly announced checkpoint is assumed to match
+   * the current data.
+   */
   #follow(newest: CheckpointNote | undefined, nowMs: number): void {
     const { manifest = "", atMs = nowMs } = newest ?? {};
     const digest = this.#store.digest();
@@ -147,7 +170,10 @@ export class CheckpointStatus {
     else this.#covered.changedAtMs ??= nowMs;
   }
 
-  /** Changes that the previous process left uncovered have waited at most since the newest checkpoint. */
+  /**
+   * After a restart, checks whether the previous process left changes that are not backed up. They have waited at most
+   * since the newest checkpoint.
+   */
   async #compare(manifest: string, takenAtMs: number): Promise<void> {
     const digest = await this.#digestIn(manifest);
     if (this.#covered.manifest !== manifest || digest === this.#store.digest()) return;
@@ -156,8 +182,9 @@ export class CheckpointStatus {
 }
 
 /**
- * The error without the operation and the object's name, which differ at each attempt, so that all agents report one cause in the same words. A store's URL
- * never has a credential, but a server's reply may repeat the signed request.
+ * Reduces an error to its cause. It removes the operation and the object's name, which differ between attempts, so that
+ * all agents report one cause in the same words. It also removes secrets: a store's URL never has any, but a server's
+ * response may echo the signed request.
  */
 function reasonOf(error: unknown): string {
   const { message, details } = asAppError(error);
@@ -175,7 +202,7 @@ function isDatedAhead(manifest: string, nowMs: number): boolean {
   return isFutureDated(partsOfId(manifest)?.takenAtMs ?? 0, nowMs);
 }
 
-/** Infinite if it never happened. */
+/** Returns Infinity if the event never happened. */
 function secondsSince(nowMs: number, atMs: number | undefined): number {
   return atMs === undefined ? Infinity : Math.max(0, nowMs - atMs) / 1000;
 }

@@ -1,9 +1,16 @@
-/** Estimates the object store's time, which decides periods and ages, from an hourly request. */
+/**
+ * Estimates the object store's clock. Checkpoint periods and ages follow that clock, so that all members agree on them
+ * even if their own clocks differ. To save requests, this class measures the offset from the local clock about once an
+ * hour.
+ */
 import type { ObjectStore } from "@patina/checkpoint";
 
-/** How long an estimate is used. */
+/** How long a measured offset is used. */
 const KNOWN_FOR_MS = 3_600_000;
-/** The clock is read every second. A longer step, or one backwards, may be a jump that the store's clock has not made. */
+/**
+ * `nowMs` is normally called every second. A longer gap than this, or a step backwards, suggests that the local clock
+ * has jumped.
+ */
 const STEP_MS_MAX = 15_000;
 
 export class StoreClock {
@@ -18,7 +25,7 @@ export class StoreClock {
     this.#wallMs = wallMs;
   }
 
-  /** Throws as the object store does. */
+  /** Returns the store's time, and measures the offset first if it may be out of date. Store errors are thrown. */
   async nowMs(): Promise<number> {
     const wallMs = this.#wallMs();
     const mayHaveJumped = wallMs < this.#readAtMs || wallMs - this.#readAtMs > STEP_MS_MAX;
@@ -31,12 +38,12 @@ export class StoreClock {
     return this.estimateMs();
   }
 
-  /** Lets the next `nowMs` ask the store, whose own clock may have jumped. */
+  /** Makes the next `nowMs` ask the store. Call it if the store's own clock may have jumped. */
   doubt(): void {
     this.#isDoubted = true;
   }
 
-  /** The local time until the object store has answered once. */
+  /** Returns the estimated time without any request. Until the store has responded once, this is the local time. */
   estimateMs(): number {
     return this.#wallMs() + (this.#seen?.aheadMs ?? 0);
   }

@@ -1,16 +1,20 @@
-/** Keeps an agent from writing to another fleet's store, and tells its own store of each new authority. */
+/**
+ * Keeps an agent from writing to an object store that belongs to another fleet, for example because of a wrong URL. A
+ * store identifies its fleet by the cluster's CAs, and `permit` checks them before each write. When the agent starts to
+ * trust a new CA, this class also records that CA in the store.
+ */
 import { type Claimant, claimStore, foreignStore, type ObjectStore, type Standing } from "@patina/checkpoint";
 import { everySeconds, type Stop } from "@patina/system";
 
 export interface StoreOwnershipOptions {
   readonly objects: ObjectStore;
   readonly cluster: string;
-  /** Changes when the agent loads other authorities. */
+  /** Returns this agent's fleet identity, which changes when the agent loads other CAs. */
   readonly claimant: () => Claimant;
   readonly onFailed: (error: unknown) => void;
 }
 
-/** Costs no request while the store is this fleet's, and the authorities stay the same. */
+/** A check sends no request as long as the store is known to be this fleet's, and the CAs stay the same. */
 const LOOK_EVERY_SECONDS = 5;
 
 export class StoreOwnership {
@@ -25,12 +29,18 @@ export class StoreOwnership {
     this.look();
   }
 
-  /** Call it when the authorities change: the store must see every round of a rotation. */
+  /**
+   * Checks the ownership in the background. Call it when the CAs change, because the store must record every step of a
+   * rotation.
+   */
   look(): void {
     this.permit().catch(this.#options.onFailed);
   }
 
-  /** Throws `store-foreign`, and as the store does. `afresh` asks in any case: the store may have been emptied or exchanged. */
+  /**
+   * Throws `store-foreign` unless the agent may write, and also throws store errors. `afresh` bypasses the cached
+   * result, in case the store was emptied or replaced.
+   */
   async permit(how?: "afresh"): Promise<void> {
     const { objects, cluster, claimant } = this.#options;
     const isKnown = this.#known?.standing === "own" && this.#known.authorities === claimant().authorities.join();
@@ -50,7 +60,7 @@ export class StoreOwnership {
     return standing;
   }
 
-  /** The fault in words; undefined without one. */
+  /** The message for `patina status` if the store is not this fleet's, and otherwise undefined. */
   get fault(): string | undefined {
     if (this.#known === undefined || this.#known.standing === "own") return undefined;
     const { message, hint = "" } = foreignStore(this.#options.objects, this.#options.cluster);

@@ -1,4 +1,7 @@
-/** Runs asynchronous work for many items at once, with a limit that bounds memory and connections. */
+/**
+ * Runs asynchronous work for many items with limited concurrency. Uploads and downloads of checkpoints use it to hide
+ * the object store's latency without using too much memory or too many connections.
+ */
 import { assert } from "@patina/base";
 
 /**

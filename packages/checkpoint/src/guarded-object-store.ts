@@ -1,7 +1,10 @@
-/** A store that is read freely, and changed only with permission. */
+/**
+ * Wraps an object store so that every write and deletion needs permission, while reads pass straight through. Agents
+ * and commands use the wrapper to avoid changing a store that belongs to another fleet.
+ */
 import type { ObjectStore } from "./object-store.js";
 
-/** `permit` runs before each change, and throws to refuse it. */
+/** `permit` runs before each write or deletion, and throws to reject it. */
 export function guardWrites(objects: ObjectStore, permit: () => Promise<void>): ObjectStore {
   return {
     url: objects.url,

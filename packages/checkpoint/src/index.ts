@@ -1,14 +1,21 @@
 /**
- * Checkpoints of a cluster in an object store: full images (bases), the deltas after them, and generations. This package owns
- * their format, their keys and the rules for keeping them. It must not know a running agent; `recovery` connects the two.
+ * This package keeps a cluster's checkpoints (backups) in an object store. A checkpoint is either a base, which is a
+ * full image of the database, or a delta with the changes since an earlier checkpoint. The package defines their
+ * format, their keys and the rules for keeping them. It must not depend on a running agent: the `backup` package
+ * connects the two.
  *
- *   object-store.ts   the interface of a store. file/, s3/ and memory/ implement it, sealing/ signs or encrypts, doctor/ examines
- *   store-failure.ts  what an error of a store says: outage, refusal, absence or damage
- *   manifest/         what a store holds: manifests, chains, generations, and their keys
- *   schedule/         when a checkpoint is due, and whose turn it is
- *   taking/           uploading a checkpoint             restoring/    downloading, restoring and verifying one
- *   retention/        which checkpoints are kept         gc/           deleting the others, in two phases
- *   proof/            records of test restores           moving/       copying to another store, and marking the former one
+ *   object-store.ts   the interface of a store, which file/, s3/ and memory/ implement
+ *   store-failure.ts  classifies a store's errors as an outage, a rejection, a missing object or damage
+ *   sealing/          signs or encrypts objects
+ *   doctor/           tests whether a store is suitable
+ *   manifest/         the content of a store: manifests, chains, generations, and their keys
+ *   schedule/         decides when a checkpoint is due, and which member takes it
+ *   taking/           uploads a checkpoint
+ *   restoring/        downloads, restores and verifies a checkpoint
+ *   retention/        decides which checkpoints are kept
+ *   gc/               deletes the other checkpoints, in two phases
+ *   proof/            records successful test restores
+ *   moving/           copies checkpoints to another store, and marks the old store as moved
  */
 export { isShared } from "./file/access.js";
 export { FileObjectStore } from "./file/file-object-store.js";

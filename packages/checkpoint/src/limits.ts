@@ -1,4 +1,7 @@
-/** Limits on the memory and the parallelism of a checkpoint. */
+/**
+ * A checkpoint's data is uploaded and downloaded in pieces called chunks. This file limits the size of a chunk and the
+ * number of chunks in flight, which together determine how much memory a transfer needs.
+ */
 import { AppError } from "@patina/base";
 
 export interface CheckpointLimits {
@@ -7,7 +10,7 @@ export interface CheckpointLimits {
    * interrupted. 8 MiB is below every store's limit for a single PUT and costs 128 requests per GiB.
    */
   readonly chunkBytes: number;
-  /** Chunks in flight. Memory use is about three times their size. */
+  /** The number of chunks that are transferred at once. Memory use is about three times their total size. */
   readonly concurrency: number;
 }
 

@@ -1,6 +1,7 @@
 /**
- * The interface of an object store: create-only PUT, GET, HEAD, LIST and DELETE. Objects are never overwritten, so checkpoints
- * need no other guarantee. The store's integrity is not trusted either: every object is checked by its SHA-256.
+ * The interface of the object store that holds checkpoints, which can be an S3 bucket, a directory or memory. It has
+ * create-only PUT, GET, HEAD, LIST and DELETE. Objects are never overwritten, so checkpoints need no other guarantee.
+ * Callers do not trust the store's integrity either, and check every object by its SHA-256.
  *
  * Every implementation passes the suite in `testing/object-store-suite.ts`.
  */
@@ -9,9 +10,11 @@ import { AppError } from "@patina/base";
 /** Facts that a store knows without reading the object. */
 export interface ObjectFacts {
   readonly bytes: number;
-  /** When the object was created, by the clock of `now()`, rounded down to at most a second. */
+  /** When the object was created, by the clock of `now()`. It may be rounded down to a whole second. */
   readonly modifiedAtMs: number;
-  /** A lifecycle rule has moved the object to where it cannot be read at once. Only `head` reports it. */
+  /**
+   * Set if a lifecycle rule has archived the object, so that it cannot be read immediately. Only `head` reports this.
+   */
   readonly isArchived?: true;
 }
 
@@ -19,11 +22,11 @@ export interface StoredObject extends ObjectFacts {
   readonly key: string;
 }
 
-/** A part of a list, for callers whose cost must not grow with the store. */
+/** Restricts a listing, for callers whose cost must not grow with the size of the store. */
 export interface ListRange {
   /** Only keys that sort after this text. */
   readonly after?: string;
-  /** Only so many, from the first on. */
+  /** The maximum number of objects to return. */
   readonly most?: number;
 }
 
@@ -47,8 +50,8 @@ export interface ObjectStore {
    */
   now(): Promise<number>;
   /**
-   * Names an object by the SHA-256 of its content. Both have 64 hex digits, and differ only in an encrypted store, whose names
-   * must not reveal the content.
+   * Returns the object name for content with this SHA-256. The name is the hash itself, except in an encrypted store,
+   * whose names must not reveal the content. It always has 64 hex digits.
    */
   contentName(sha256: string): string;
 }

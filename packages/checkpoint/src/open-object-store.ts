@@ -1,4 +1,8 @@
-/** Opens the object store that a URL in the configuration names. */
+/**
+ * Opens an object store from its URL, which starts with `s3:`, `file:` or `memory:`. `openObjectStore` returns the bare
+ * store. `openCheckpointStore` adds the two layers that agents and commands need: a check that the fleet has not moved
+ * to another store, and the signing or encryption of objects, which the code calls sealing.
+ */
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { AppError, messageOf } from "@patina/base";
 import { FileObjectStore } from "./file/file-object-store.js";
@@ -50,32 +54,34 @@ export function openObjectStore(url: string, { wallMs, s3Limits = {}, ...s3 }: O
 export interface OpenCheckpointStore extends Omit<OpenObjectStore, "toleratesRace"> {
   /** The key file of a signed or encrypted store. */
   readonly keyFile?: string | undefined;
-  /** In place of a key file. */
+  /** The keys themselves, as an alternative to `keyFile`. */
   readonly ring?: KeyRing | undefined;
-  /** False also opens a store that its fleet has left, or has not reached yet. */
+  /** Whether to reject a store that the fleet has left, or has not finished moving to. The default is true. */
   readonly isFenced?: boolean;
-  /** A key file that cannot be read fails each request until it is corrected, and does not fail the opening. */
+  /** If true, the store opens even if the key file is unreadable. Each request then fails until the file is fixed. */
   readonly readsKeyLater?: boolean;
   /**
-   * An agent goes on taking checkpoints in a store that has stopped respecting If-None-Match, since agents use distinct keys for
-   * distinct data. It only refuses to create the store's key there.
+   * If true, writes continue even if the server has stopped respecting If-None-Match. That is safe for agents, which
+   * use different object keys for different data. Only the creation of the store's encryption key is still rejected.
    */
   readonly isForAgent?: boolean;
   readonly entropy: Entropy;
-  /** A write has found that the record of the store's key is gone or changed. */
+  /** Called when a write finds that the record of the store's encryption key is missing or has changed. */
   readonly onKeyChanged?: (() => void) | undefined;
 }
 
 export interface CheckpointStore extends ObjectStore {
-  /** Only for a bucket whose URL relies on If-None-Match. */
+  /**
+   * The test of whether the server respects If-None-Match. It is set only for a bucket whose URL relies on that header.
+   */
   readonly createOnly?: Pick<CreateOnlyCheck, "run" | "fault"> | undefined;
   /** Renews and repairs the records of the store's key, if it has one. Throws if a new process could not open the store. */
   keepKey(): Promise<KeptKey | undefined>;
 }
 
 /**
- * Opens a store for checkpoints. With a key file, its objects are signed or encrypted. Without one, stores that need a key are
- * refused. So is a store that is marked as moved.
+ * Opens a store for checkpoints. With a key file, its objects are signed or encrypted. Requests fail if the store needs
+ * a key and none is given, or if the store is marked as moved.
  */
 export async function openCheckpointStore(url: string, options: OpenCheckpointStore): Promise<CheckpointStore> {
   const { wallMs, s3Limits = {}, entropy, isFenced = true, isForAgent = false } = options;
@@ -96,12 +102,14 @@ async function withSeal(
   return new SealedObjectStore(objects, { ring, rereadRing, entropy, onKeyChanged });
 }
 
-/** The store without its seal, for the records of its key. A store that is marked as moved is refused here too. */
+/**
+ * Opens a store without signing or encryption, to access the records of its key. A moved store is rejected here too.
+ */
 export function openKeyRecords(url: string): ObjectStore {
   return new FencedObjectStore(openObjectStore(url));
 }
 
-/** Throws unless `url` names a directory. */
+/** Returns the path in a `file:` URL, and throws if the URL is not valid for a directory. */
 export function directoryOf(url: string): string {
   const directory = pathOf(url);
   const [cutAt] = /[#?]/.exec(url) ?? [];

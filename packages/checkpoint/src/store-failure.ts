@@ -1,10 +1,11 @@
 /**
- * What a failure of the store says. Retries, checks and restores all ask here, so that none takes an outage for damage.
+ * Classifies the errors of an object store. Retries, checks and restores all use this one table, so that none of them
+ * mistakes an outage for a damaged backup. There are four kinds of failure:
  *
- *   outage    the store did not answer properly. That passes by itself, and says nothing about its content
- *   refusal   the server, or a guard of Patina's, does not let this caller use the store. A person has to act
- *   absence   the store works, and cannot supply this object
- *   damage    the store works, and this object is not what was written, or a checkpoint lacks it
+ * - `outage`: the store did not respond properly. This is temporary, and says nothing about the store's content.
+ * - `refusal`: the server, or one of Patina's own checks, does not let this caller use the store. A person has to act.
+ * - `absence`: the store works, but cannot supply this object.
+ * - `damage`: the store works, but an object differs from what was written, or is missing from a checkpoint.
  */
 import { AppError, type ErrorCode } from "@patina/base";
 
@@ -12,7 +13,7 @@ const STORE_FAILURES = ["outage", "refusal", "absence", "damage"] as const;
 
 export type StoreFailure = (typeof STORE_FAILURES)[number];
 
-/** The server has answered, but its store is not the one for this fleet or this key. */
+/** The errors of Patina's own checks. The server responded, but the store does not match this fleet or this key. */
 const OF_GUARDS = {
   "object-store-moved": "refusal",
   "store-foreign": "refusal",
@@ -23,7 +24,7 @@ const OF_GUARDS = {
   "sealing-record-lost": "refusal",
 } as const;
 
-/** A new code of the store does not compile until it has a line here. */
+/** This type makes the compiler demand an entry in `BY_CODE` for every new store error code. */
 type StoreCode = Extract<ErrorCode, `object-store${string}` | `sealing-${string}`>;
 
 const BY_CODE: Readonly<Record<StoreCode, StoreFailure> & Partial<Record<ErrorCode, StoreFailure>>> = {
@@ -49,13 +50,13 @@ const BY_CODE: Readonly<Record<StoreCode, StoreFailure> & Partial<Record<ErrorCo
   "checkpoint-unknown": "absence",
   "object-store-archived": "absence",
   "checkpoint-damaged": "damage",
-  // In a sealed store, a damaged manifest looks forged.
+  // In a signed or encrypted store, a damaged manifest cannot be told from a forged one.
   "checkpoint-forged": "damage",
 };
 
 /**
- * Undefined for an error that is not the store's. Programs rely on the codes, and a few cover two kinds, so an error may name its own
- * in `details.failure`.
+ * Returns the kind of failure, or undefined if the error is not about the store. A few codes cover two kinds, and
+ * cannot be split because clients rely on them. An error can therefore override its kind in `details.failure`.
  */
 export function failureOf(thrown: unknown): StoreFailure | undefined {
   if (!(thrown instanceof AppError)) return undefined;
@@ -71,19 +72,19 @@ export function isDamage(thrown: unknown): thrown is AppError {
   return failureOf(thrown) === "damage";
 }
 
-/** Whether asking again for this object is of no use, so that a copy or another checkpoint has to take its place. */
+/** Whether retrying this object is pointless, so that the caller needs a copy or another checkpoint. */
 export function isUnreadable(thrown: unknown): thrown is AppError {
   return isDamage(thrown) || failureOf(thrown) === "absence";
 }
 
-/** Whether a refusal is one of Patina's own guards, and not the server's. */
+/** Whether Patina itself rejected the store, because it does not match the fleet or the key. */
 export function isWrongStore(thrown: unknown): boolean {
   return thrown instanceof AppError && thrown.code in OF_GUARDS;
 }
 
 /**
- * Whether a starting agent should wait: the failure may end without a change to the agent's files. Somebody can repair the server or
- * its rights, take back a move, or bring an object back from the archive.
+ * Whether the failure can be fixed without changing the agent's files, so that a starting agent should wait rather than
+ * exit. For example, someone can repair the server or its permissions, revert a move, or retrieve an archived object.
  */
 export function mayPass(thrown: unknown): boolean {
   if (!(thrown instanceof AppError)) return false;

@@ -1,10 +1,10 @@
 /**
- * Splits a large buffer into slices and yields to the event loop between them, so that hashing or encrypting never blocks it
- * for long.
+ * Splits a large buffer into slices, and yields to the event loop between them. Hashing or encrypting a checkpoint
+ * chunk of several megabytes in one step would delay the agent's requests.
  */
 import { Slices } from "@patina/system";
 
-/** One or two milliseconds of MD5 or AES. */
+/** MD5 or AES processes this much in one or two milliseconds. */
 const SLICE_BYTES = 2 ** 20;
 
 export async function* yieldingSlices(bytes: Uint8Array): AsyncGenerator<Uint8Array> {

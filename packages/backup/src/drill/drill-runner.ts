@@ -1,4 +1,8 @@
-/** Runs test restores ("drills") one at a time. */
+/**
+ * Runs an agent's test restores ("drills") one at a time, each in a child process so that the agent stays responsive.
+ * `drill.ts` does the actual work. This file also deletes the temporary copies that an interrupted test restore leaves
+ * behind.
+ */
 import { readdir, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Proof } from "@patina/checkpoint";
@@ -14,7 +18,10 @@ export interface DrillRequest extends Omit<Drill, "objects" | "monotonicMs"> {
 
 export class DrillRunner {
   readonly #about: Omit<DrillRequest, "which" | keyof StoreLocation>;
-  /** A move changes it. */
+  /**
+   * The store's URL and key file. The object is updated when the fleet moves to another store, so it is read for each
+   * run.
+   */
   readonly #location: StoreLocation;
   readonly #worker = new OneShotProcess<DrillRequest>(new URL("./drill.worker.js", import.meta.url), "drilling", {
     cleanUp: async () => removeLeftovers(this.#about.nodeDir),
@@ -36,7 +43,10 @@ export class DrillRunner {
   }
 }
 
-/** Deletes what interrupted drills left beside the data directory, possibly whole copies. No drill may be running. */
+/**
+ * Deletes the temporary directories of interrupted test restores, which can be as large as the database. Call it only
+ * while no test restore is running.
+ */
 export async function removeLeftovers(nodeDir: string): Promise<void> {
   const start = `${basename(nodeDir)}.drill-`;
   for (const name of await readdir(dirname(nodeDir))) {

@@ -1,6 +1,8 @@
 /**
- * A drill restores a checkpoint into a temporary directory, with the code of a real restore, and compares the result with the
- * live data. Only this proves that a checkpoint can be restored, and shows how long it takes.
+ * Performs a test restore, which flags and metrics call a drill. It restores a checkpoint into a temporary directory
+ * with the code of a real restore, and compares a sample of the rows with the live database. This is the only way to
+ * know that a checkpoint can be restored, and how long that takes. A success is recorded in the object store, in a
+ * record called a proof.
  */
 import { AppError, messageOf, must } from "@patina/base";
 import {
@@ -22,7 +24,7 @@ import { restoreAside } from "../restoring/restore-aside.js";
 export interface Drill {
   readonly objects: ObjectStore;
   readonly cluster: string;
-  /** An id, `latest`, or a time. */
+  /** The checkpoint to test: an id, `latest`, or a time. */
   readonly which: string;
   /** The temporary copy goes beside this directory, so its file system needs room. */
   readonly nodeDir: string;
@@ -36,8 +38,9 @@ export interface Drill {
 const SAMPLE_PER_TABLE = 200;
 
 /**
- * Returns the proof that was stored. Throws `disk-full` before fetching anything, and `checkpoint-damaged` when the restored
- * data differs. Then every damaged object is marked, so that checks which read no data report it, too.
+ * Returns the proof that it stored. Throws `disk-full` before downloading anything if space is short, and
+ * `checkpoint-damaged` if the restored data is wrong. In that case it marks every damaged object, so that quick checks
+ * report the damage too.
  */
 export async function drill(what: Drill): Promise<Proof> {
   try {
@@ -48,7 +51,10 @@ export async function drill(what: Drill): Promise<Proof> {
   }
 }
 
-/** Reports the drill's finding even if marking fails. */
+/**
+ * Marks the damaged objects, or the whole checkpoint if its objects are intact. If marking fails, the error still
+ * includes the original damage.
+ */
 async function condemnDamaged({ objects, cluster, which }: Drill, why: AppError): Promise<void> {
   try {
     const { findings, spared } = await verifyCheckpoint(objects, cluster, which, { data: true });
@@ -87,7 +93,7 @@ function factsOf(chain: readonly Manifest[]): Pick<Proof, "fmt" | "base" | "chec
   const newest = must(chain.at(-1), "a checkpoint");
   const bytes = chainBytes(chain);
   const counts = Object.values(newest.tables).map(({ rows: count }) => count);
-  // A delta counts only its own rows.
+  // The total is null for a delta, whose manifest has no row counts.
   const rows = counts.reduce((sum, count) => (sum === null || count === null ? null : sum + count), 0);
   return { fmt: 1, base: base.id, checkpoint: newest.id, bytes, rows };
 }

@@ -1,4 +1,7 @@
-/** Runs a drill in a process with low priority. */
+/**
+ * The entry point of the low-priority child process in which `DrillRunner` runs one test restore (a "drill"). The
+ * process opens the object store itself, and sends the result back to the agent.
+ */
 import { answerOnce, systemNow } from "@patina/system";
 import { openStore } from "../store/open-store.js";
 import { drill } from "./drill.js";

@@ -1,6 +1,8 @@
 /**
- * Remembers over a restart which checkpoints have writes that a member may still supply. The agent's own checkpoints soon hide them in the
- * store. A note there would not do, since agents of version 0.3.0 report every note as a loss.
+ * Keeps a file in the data directory with the ids of checkpoints whose writes this agent lacks, but may still receive
+ * from a member. Without the file, a restarted agent would forget them, because its own newer checkpoints soon hide
+ * them in the store's listing. The ids cannot be recorded under `lost/` in the store instead, because agents of 0.3.0
+ * report every record there as data loss.
  */
 import { readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
@@ -10,7 +12,7 @@ import { writeInBackground } from "@patina/system";
 
 const FILE = "awaited-checkpoints";
 
-/** A missing or unreadable file names none. */
+/** Returns the ids in the file, or an empty list if the file is missing or unreadable. */
 export function readAwaited(nodeDir: string): string[] {
   try {
     return readFileSync(join(nodeDir, FILE), "utf8")
@@ -21,7 +23,7 @@ export function readAwaited(nodeDir: string): string[] {
   }
 }
 
-/** Throws as the file system does. */
+/** Updates the file if the ids have changed. File system errors are thrown. */
 export async function writeAwaited(nodeDir: string, ids: readonly string[]): Promise<void> {
   if (ids.join() === readAwaited(nodeDir).join()) return;
   const path = join(nodeDir, FILE);

@@ -1,16 +1,20 @@
-/** The words in which an agent reports writes that only the store has. */
+/**
+ * The messages that `patina status` shows when a checkpoint has writes which an agent lacks, for example after its disk
+ * was restored from an old snapshot. `lost-writes-watch.ts` detects that situation, and chooses the message.
+ */
 import type { LostWrites, Manifest } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 
 const RUNBOOK = "See ops/runbooks/old-disk.md";
 
+/** The message for writes that no running member is expected to supply. */
 export function lostFinding(
   cluster: string,
   { id, cause }: Pick<LostWrites, "id" | "cause">,
   isTakerRevoked: boolean,
 ): string {
   const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
-  // Without a checkpoint of this moment, the restore would put the latest writes of the running agents aside.
+  // The remedy takes a checkpoint first. Otherwise the restore would revert the running agents' latest writes.
   const remedy = `\`patina checkpoint create ${where} && patina region restore ${where} --from latest --replace\``;
   const caution = isTakerRevoked
     ? " A host that is revoked by now took that checkpoint, and the restore also admits the rows and tokens that it made before."
@@ -20,6 +24,10 @@ export function lostFinding(
     : `the checkpoint ${id} has writes that this agent lacks, so rows, deletions and revocations may be missing. Members that still have their disks supply them when they start. Otherwise ${remedy} brings them back, and keeps this agent's writes.${caution} ${RUNBOOK}`;
 }
 
+/**
+ * The message for a removed node, or a clone of this host, that is still taking checkpoints. A restore would not help
+ * yet.
+ */
 export function growingFinding({ id, by }: Manifest, isOwnNode: boolean): string {
   const taker = isOwnNode ? "Another copy of this host" : `The removed node ${by.node}`;
   return `the checkpoint ${id} has writes that this agent lacks, so rows, deletions and revocations may be missing. ${taker} still takes checkpoints: let it reach the members again, or stop it. ${RUNBOOK}`;

@@ -1,18 +1,25 @@
 /**
- * Tells whether a branch has changed no row since it parted from this agent. A host that is cut off writes a note for each of its
- * checkpoints, so it has further versions even if nobody writes there. Its loss needs no restore.
+ * Avoids false alarms about lost writes. A partitioned host takes its own series of checkpoints, called a branch, and
+ * announces each of them with a write to its database. The branch therefore has transactions that this agent lacks,
+ * even if no client wrote anything there. This file detects such an idle branch, whose loss needs no restore.
  */
 import { Ranges } from "@patina/base";
 import { includes, type Manifest, type ObjectStore, readNewestManifests } from "@patina/checkpoint";
 
 type Held = Pick<Manifest, "holdings">;
 
-/** Each goes back 64 checkpoints: ten minutes of a busy region, or an hour. A branch that began earlier counts as changed. */
+/**
+ * Each step goes back by up to 64 checkpoints (ten minutes in a busy region) or an hour. A longer branch is assumed to
+ * have changed rows.
+ */
 const STEPS_MAX = 36;
 
 /**
- * Looks back from the tip for a checkpoint with the same rows and with the versions that both sides share. Equal rows alone prove
- * nothing: the branch may have deleted a row that was created after that checkpoint. `idle` are the ids of tips that have passed before.
+ * Whether the branch that ends in `tip` has changed no row since it diverged from this agent's versions (`own`). `idle`
+ * has the ids of checkpoints that were already found to be idle.
+ *
+ * The search goes back from the tip to a checkpoint that has the same rows, and all versions that both sides share. The
+ * same rows alone are not enough, because the branch may have deleted a row that was created after that checkpoint.
  */
 export async function isIdleBranch(
   objects: ObjectStore,
@@ -30,7 +37,7 @@ export async function isIdleBranch(
     for (const manifest of earlier) {
       seen.add(manifest.id);
       untilMs = Math.min(untilMs, manifest.takenAtMs);
-      if (!includes(tip, manifest)) continue; // It is of another branch.
+      if (!includes(tip, manifest)) continue; // This checkpoint belongs to another branch.
       if (manifest.digest !== tip.digest) return false;
       if (idle.has(manifest.id) || includes(own, manifest)) return includes(manifest, shared);
     }
@@ -38,13 +45,12 @@ export async function isIdleBranch(
   return false;
 }
 
+/** Returns the versions that both sides have. */
 function sharedBy(one: Held, other: Held): Held {
   const shared = Object.entries(one.holdings).map(([origin, text]) => {
     const versions = Ranges.parse(text);
-    return [
-      origin,
-      versions.subtract(versions.subtract(Ranges.parse(other.holdings[origin] ?? ""))).toString(),
-    ] as const;
+    const unshared = versions.subtract(Ranges.parse(other.holdings[origin] ?? ""));
+    return [origin, versions.subtract(unshared).toString()] as const;
   });
   return { holdings: Object.fromEntries(shared) };
 }

@@ -1,7 +1,12 @@
 /**
- * Notices that the store has writes which this agent lacks, as after a disk from a snapshot, or after the only member that had them has
- * died. The agent compares its versions with the newest checkpoints before it takes one itself, and then in its turn of the regular
- * check. It only reports: no row changes without an operator.
+ * Detects that the backup has writes which this agent lacks. That happens if a disk was restored from an old snapshot,
+ * or if the only member with those writes has died. The agent compares its versions with the newest checkpoints before
+ * it takes its first checkpoint, and then whenever it has its turn at the five-minute check. It only reports the
+ * problem, and changes no rows.
+ *
+ * A branch is a series of checkpoints with writes that this agent lacks, and its tip is the last of them. Once a branch
+ * counts as lost, the agent writes a note under `lost/` in the object store, so that other members and restores know of
+ * it.
  */
 import {
   authoritiesOf,
@@ -36,46 +41,56 @@ export interface LostWritesWatchOptions {
   >;
   readonly clock: Pick<StoreClock, "nowMs" | "estimateMs">;
   readonly nodeDir: string;
+  /** This agent's node id. */
   readonly self: string;
   /** The other live members. */
   readonly others: () => readonly string[];
-  /** False for an agent without a schedule, which looks only at its start. */
+  /** False if the agent has no checkpoint schedule. It then makes no periodic checks after the one at startup. */
   readonly takesTurns: boolean;
-  /** Whether the members that run have had their chance to supply what this agent lacks. */
+  /** Whether the agent has caught up with the running members, which might have supplied the missing writes. */
   readonly hasSynced: () => boolean;
-  /** False at a host that is shut out, and with another fleet's store. */
+  /** False if this host was revoked, its CA was replaced, or the store belongs to another fleet. */
   readonly isEntitled: () => boolean;
   readonly onFailed: (error: unknown) => void;
 }
 
-/** While a surplus lasts, and after a failure. */
+/** The interval between checks while writes are missing, or after a check has failed. */
 const LOOK_AGAIN_MS = 30_000;
-/** In a larger cluster each member looks less often, since each look costs money. */
+/** With more members than this, each one checks proportionally less often, because store requests cost money. */
 const LOOKING_AT_ONCE = 15;
-/** A look reaches so far back before the last one, since a base gets its manifest long after its time. */
+/**
+ * Each check overlaps the previous one by this much, because a base's manifest appears long after the time in its id.
+ */
 const OVERLAP_MS = 30 * 60_000;
-/** In a large cluster a member seldom has its turn. It must hear of a note before it forgets the deletions of two hours ago. */
+/**
+ * Every member reads the notes this often, because it seldom has its turn in a large cluster. It must learn of lost
+ * writes before it purges its tombstones, which are kept for two hours.
+ */
 const READ_NOTES_EVERY_MS = 3_600_000;
-/** Checkpoints that need not be read. Beyond this number the oldest are forgotten, and may be read again. */
+/** The size limit of `#known`. Beyond it the oldest ids are forgotten, and their manifests may be read again. */
 const KNOWN_MAX = 2000;
-/** Beyond it, the branches with the fewest versions are left out. */
+/** The most branches to track. Those with the fewest versions are dropped first. */
 const BRANCHES_MAX = 10;
 
 export class LostWritesWatch {
   readonly #options: LostWritesWatchOptions;
   readonly #turns: CheckTurns;
   readonly #looks = new SharedRuns(async () => this.#look());
-  /** The checkpoints that were read, and those that members have told of. */
+  /** The ids of checkpoints that need not be read, because they were read before or a member has announced them. */
   readonly #known = new Set<string>();
   readonly #atStart: { readonly digest: string; readonly notes: ReturnType<SqliteStore["checkpoints"]["list"]> };
-  /** The store's time at the first and the last look. */
+  /** The times of the first and the latest successful check, by the store's clock. */
   #looked: { readonly firstMs: number; readonly lastMs: number } | undefined;
   #triedAtMs: number | undefined;
   #hasFailed = false;
-  /** The last checkpoint of each branch with writes that this agent lacked at the last look. */
+  /** The tip of each branch that the latest check found. */
   #branches: readonly Manifest[] = [];
-  /** By id, whether a branch that nobody will supply has changed rows. */
+  /**
+   * For each tip's id, whether its branch changed any rows. This is determined only once no member is expected to
+   * supply them.
+   */
   #hasChanges = new Map<string, boolean>();
+  /** The notes under `lost/` whose writes this agent lacks. */
   #notes: readonly LostWrites[] = [];
   #notesReadAtMs = 0;
 
@@ -85,7 +100,7 @@ export class LostWritesWatch {
     this.#atStart = { digest: store.digest(), notes: store.checkpoints.list() };
   }
 
-  /** The fault in words; undefined without one. It ends as soon as the writes arrive. */
+  /** The message for `patina status`, or undefined if all is well. It clears as soon as the missing writes arrive. */
   get fault(): string | undefined {
     const { store, self, hasSynced, isEntitled } = this.#options;
     if (this.#branches.length + this.#notes.length === 0 || !hasSynced() || !isEntitled()) return undefined;
@@ -100,12 +115,18 @@ export class LostWritesWatch {
     return first && lostFinding(store.cluster.name, first, revokedNodesIn(store).includes(first.by ?? ""));
   }
 
-  /** Call it before each checkpoint, which would hide the newest one of the store. Throws as the object store does. */
+  /**
+   * Runs the first check unless it is done, and throws store errors. Call it before taking a checkpoint, which would
+   * hide the store's newest one.
+   */
   async untilLooked(): Promise<void> {
     if (this.#looked === undefined) await this.#looks.run();
   }
 
-  /** Call it when the store has lost a checkpoint. It may be another store than was compared, such as a volume that was mounted late. */
+  /**
+   * Starts over. Call it when a checkpoint has disappeared, because this may no longer be the store that was checked,
+   * as when a volume is mounted late.
+   */
   lookAnew(): void {
     this.#looked = this.#triedAtMs = undefined;
   }
@@ -138,7 +159,8 @@ export class LostWritesWatch {
   async #look(): Promise<void> {
     const { objects, store, clock, nodeDir, onFailed } = this.#options;
     const { cluster } = store;
-    [this.#triedAtMs, this.#hasFailed] = [clock.estimateMs(), true];
+    this.#triedAtMs = clock.estimateMs();
+    this.#hasFailed = true; // This stays set if any of the requests below throws.
     const nowMs = await clock.nowMs();
     const startMs = newestNotedMs(this.#atStart.notes, cluster.generation, nowMs);
     const sinceMs = Math.max(startMs, Math.min(this.#looked?.lastMs ?? 0, nowMs) - OVERLAP_MS);
@@ -151,14 +173,15 @@ export class LostWritesWatch {
       .slice(0, BRANCHES_MAX);
     await this.#readNotes();
     this.#learn(read.map(({ id }) => id));
-    [this.#looked, this.#hasFailed] = [{ firstMs: this.#looked?.firstMs ?? nowMs, lastMs: nowMs }, false];
+    this.#looked = { firstMs: this.#looked?.firstMs ?? nowMs, lastMs: nowMs };
+    this.#hasFailed = false;
     try {
       await writeAwaited(
         nodeDir,
         this.#branches.map(({ id }) => id),
       );
     } catch (thrown) {
-      onFailed(thrown); // A full disk must not keep the finding back.
+      onFailed(thrown); // A full disk must not prevent the report of missing writes.
     }
   }
 
@@ -167,7 +190,8 @@ export class LostWritesWatch {
     const notes = await readLostWrites(objects, store.cluster.name, store.cluster.generation);
     this.#notes = notes.filter((note) => !holdsWrites(store, note));
     this.#notesReadAtMs = clock.estimateMs();
-    // The other state may have an update of a row that is deleted here. Only the tombstone keeps the restore from bringing that row back.
+    // Keep old tombstones while writes are missing. Those writes may update a row that was deleted here, and without
+    // its tombstone, a restore would bring the row back.
     store.deletions.keepsOld = this.#notes.length + this.#branches.length > 0;
   }
 
@@ -178,7 +202,10 @@ export class LostWritesWatch {
     return read.flatMap((manifest) => (manifest?.generation === store.cluster.generation ? manifest : []));
   }
 
-  /** Leaves out the checkpoints that a restore would refuse, and those whose further versions changed no row, such as notes of checkpoints. */
+  /**
+   * Returns the checkpoints with writes that this agent lacks. It omits those that a restore would reject, and those
+   * whose extra transactions changed no row, such as checkpoint announcements.
+   */
   async #lackedOf(manifests: readonly Manifest[], nowMs: number): Promise<Manifest[]> {
     const { objects, store } = this.#options;
     const lacked = manifests.filter((manifest) => !holdsWrites(store, manifest));
@@ -195,7 +222,10 @@ export class LostWritesWatch {
     return admitted.filter((manifest) => !equal.some((later) => includes(later, manifest)));
   }
 
-  /** The note tells the other members, and makes a restore compare that checkpoint however many others follow it. */
+  /**
+   * Writes a note for each lost branch. It informs the other members, and makes a restore consider that checkpoint
+   * however many newer ones follow.
+   */
   async #noteLost(): Promise<void> {
     if (!this.#options.hasSynced()) return;
     await this.#findChanges();
@@ -206,7 +236,10 @@ export class LostWritesWatch {
     }
   }
 
-  /** That may take many requests, so it waits until a branch would be reported. */
+  /**
+   * Finds out which branches have changed rows. That can take many requests, so it is done only for branches that are
+   * about to be reported.
+   */
   async #findChanges(): Promise<void> {
     const { objects, store } = this.#options;
     const due = this.#branches.filter((tip) => !this.#hasChanges.has(tip.id) && this.#surplusOf(tip) !== "awaited");

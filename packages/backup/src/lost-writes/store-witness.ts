@@ -1,6 +1,10 @@
 /**
- * Asks the store whether a database is the latest of its node. A disk from a snapshot would otherwise issue the lost version numbers
- * again. It would soon seem to hold every checkpoint's writes, and no restore could merge the two states.
+ * Checks at startup whether the agent's database is an old copy, such as a disk restored from a snapshot. It is old if
+ * a checkpoint contains later transactions of this very database.
+ *
+ * An old copy would reuse those transactions' version numbers. It would soon appear to have every checkpoint's writes,
+ * and no restore could merge the two states. This file therefore flags the database, so that the agent can take a new
+ * origin (the id under which it writes).
  */
 import { Ranges } from "@patina/base";
 import { type ObjectStore, readLostWrites, readNewestManifests } from "@patina/checkpoint";
@@ -8,12 +12,18 @@ import type { SqliteStore } from "@patina/database";
 import { answerWithin } from "../restoring/store-wait.js";
 import { newestNotedMs } from "../schedule/noted.js";
 
-/** A later answer costs a new database id, which is always safe. */
+/**
+ * If the store is slower than this, the database stays unconfirmed. At worst it then takes a new origin, which is
+ * always safe.
+ */
 const ANSWER_WITHIN_MS = 1500;
 
 type Database = Pick<SqliteStore, "cluster" | "origin" | "held" | "checkpoints" | "lineage">;
 
-/** Call it before the first write. `whyUnread` is set if the store has just failed to answer. Never throws. */
+/**
+ * Call this before the agent's first write. `whyUnread` is set if the store has just failed, and is then not asked
+ * again. Never throws.
+ */
 export async function confirmByStore(store: Database, objects: ObjectStore, whyUnread?: string): Promise<void> {
   const issued = store.held.get(store.origin)?.head ?? 0;
   if (issued === 0) return;
@@ -22,7 +32,10 @@ export async function confirmByStore(store: Database, objects: ObjectStore, whyU
   if (hasLater !== false) store.lineage.storeDoubt = hasLater === true ? "old-copy" : "unconfirmed";
 }
 
-/** Undefined if the store lacks even the checkpoint that this database knows, as an empty mount point does. */
+/**
+ * Whether the backup has versions of this database's origin above `issued`. The result is undefined if the store lacks
+ * even the checkpoints that the database knows of, as an empty mount point does.
+ */
 async function hasLaterVersions(store: Database, objects: ObjectStore, issued: number): Promise<boolean | undefined> {
   const { cluster, origin } = store;
   const notes = store.checkpoints.list();

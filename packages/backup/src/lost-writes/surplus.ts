@@ -1,25 +1,33 @@
 /**
- * Decides what a checkpoint means that has writes which this agent lacks. The other side of a partition takes such checkpoints all the
- * time, and gossip brings their writes when the partition heals. They are lost only if their taker will never supply them.
+ * Decides whether writes that a checkpoint has, and this agent lacks, are really lost. Often they are not: the other
+ * side of a network partition takes such checkpoints all the time, and gossip delivers the writes when the partition
+ * heals. They are lost only if the taker (the agent that took the checkpoint) will never supply them.
  */
 
 export interface SurplusFacts {
-  /** All times are the store's. */
+  /** When the checkpoint was taken. All three times are by the store's clock. */
   readonly takenAtMs: number;
-  /** When the store was last seen to have no later checkpoint of this branch. */
+  /** When a check last confirmed that no later checkpoint continues this one. */
   readonly lookedAtMs: number;
-  /** From when the taker counts as gone: this agent's start if it is this host, or its removal. Undefined for a member. */
+  /**
+   * Since when the taker counts as gone. For this host that is the agent's start, and for a removed node the time of
+   * its removal. It is undefined for another current member.
+   */
   readonly takerEndedAtMs: number | undefined;
 }
 
 /**
- * `awaited`: a member has just taken it, and may still supply it.
- * `growing`: its taker counts as gone, but goes on. A restore would put that host's newest writes aside, and would soon be due again.
- * `lost`: only a restore brings its writes back, unless the taker returns.
+ * - `awaited`: a member took the checkpoint recently, and may still supply its writes.
+ * - `growing`: the taker counts as gone, but keeps taking checkpoints. A restore would revert that host's newest
+ *   writes, and would soon be needed again.
+ * - `lost`: only a restore can bring the writes back, unless the taker returns.
  */
 export type Surplus = "awaited" | "growing" | "lost";
 
-/** A running side takes a checkpoint every five minutes even without changes. It has stopped once it has missed two. */
+/**
+ * Running agents take a checkpoint every five minutes even without changes, so the taker has stopped once it has missed
+ * two.
+ */
 const STOPPED_AFTER_MS = 11 * 60_000;
 
 export function judgeSurplus({ takenAtMs, lookedAtMs, takerEndedAtMs }: SurplusFacts): Surplus {

@@ -1,4 +1,8 @@
-/** Which checkpoints a restore refuses, because members would refuse their rows: ops/decisions/0060-guard-the-store-like-gossip.md. */
+/**
+ * Decides which checkpoints a restore must reject. A host must not be able to use the backup to introduce writes that
+ * the members would reject over gossip. A checkpoint is therefore rejected if its host had been revoked, if its host's
+ * CA had been replaced, or if it has timestamps in the future. See ops/decisions/0060-guard-the-store-like-gossip.md.
+ */
 import { type Hlc, hlcToMs, originNode } from "@patina/base";
 import { isFutureDated, type Manifest, OPENING } from "@patina/checkpoint";
 import { hostOf } from "@patina/security";
@@ -10,17 +14,21 @@ export interface RevokedHost {
   readonly by: string;
 }
 
+/** The facts against which checkpoints are checked. */
 export interface Admission {
-  /** The store's time, and how far that is behind the host's. Right stamps must not look early because of the store's clock. */
+  /**
+   * The store's time, and how far it is behind this host's clock. A slow store clock must not make correct timestamps
+   * seem to be in the future.
+   */
   readonly clock: { readonly nowMs: number; readonly behindMs: number };
-  /** Other members run. */
+  /** Whether other members of the cluster are running. */
   readonly hasMembers: boolean;
   readonly revoked: readonly RevokedHost[];
-  /** By authority, when a rotation ended it. */
+  /** For each replaced CA, the time of its replacement. */
   readonly ended: ReadonlyMap<string, number>;
 }
 
-/** `rows` are those of `HOST_REVOCATIONS`. */
+/** Extracts the cluster's revoked hosts from the result of the query `HOST_REVOCATIONS`. */
 export function revokedHostsIn(rows: readonly (readonly unknown[])[], cluster: string): RevokedHost[] {
   return rows.flatMap(([id, at, origin]) => {
     const [host, atMs] = [hostOf(String(id)), Number(at)];
@@ -32,12 +40,19 @@ export function isAhead(hlc: Hlc, nowMs: number): boolean {
   return isFutureDated(hlcToMs(hlc), nowMs);
 }
 
-/** Running members have the stamps that fell due at them. Other ones would bring back rows that they have deleted since. */
+/**
+ * Returns the latest timestamp that a checkpoint may contain. If members are running, the limit is the checkpoint's own
+ * date. They already have any future-dated writes that reached them, and restoring the others could bring back rows
+ * that they have since deleted.
+ */
 export function latestStampMs({ clock, hasMembers }: Admission, takenAtMs: number): number {
   return clock.behindMs + (hasMembers ? Math.min(takenAtMs, clock.nowMs) : clock.nowMs);
 }
 
-/** By node, its first revocation. A host that was revoked revokes nobody. */
+/**
+ * Returns the time of each node's first revocation. It ignores revocations written by a host that was already revoked
+ * itself.
+ */
 export function revokedSince(revoked: readonly RevokedHost[]): Map<string, number> {
   const since = new Map<string, number>();
   for (const { node, atMs, by } of revoked.toSorted((a, b) => a.atMs - b.atMs))
@@ -45,7 +60,10 @@ export function revokedSince(revoked: readonly RevokedHost[]): Map<string, numbe
   return since;
 }
 
-/** Returns a function that gives the reason for a refusal, or undefined. An operator has chosen each opening, so none is refused. */
+/**
+ * Returns a function that gives the reason for rejecting a checkpoint, or undefined to accept it. A generation's
+ * initial checkpoint is always accepted, because an operator chose it.
+ */
 export function judgeBy(admission: Admission): (manifest: Manifest) => string | undefined {
   const { revoked, ended } = admission;
   const since = revokedSince(revoked);

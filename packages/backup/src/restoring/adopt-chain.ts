@@ -1,13 +1,17 @@
 /**
- * Turns a fetched checkpoint into a node's database: the beginning of a new generation, or a copy within the checkpoint's own.
+ * Turns the downloaded files of a checkpoint into a database that a node can use. It applies the deltas to the base
+ * image, and checks the digest at each step. The database either stays in the checkpoint's generation, or starts the
+ * new generation that an operator's restore has opened.
  */
 import { type Hlc, hlcFromMs } from "@patina/base";
 import { damageIn, type FetchedDelta, type GenerationRecord, isDamage, type Manifest } from "@patina/checkpoint";
 import { adoptImage } from "@patina/database";
 
 /**
- * Without `opened` the copy joins the generation of the checkpoint. Throws `checkpoint-damaged`, which names the damaged part of the
- * chain. A test hashes every row, even if the taker of the base has done so.
+ * `opened` is the record of the generation to start. Without it, the database stays in the checkpoint's generation.
+ * With `isTest`, every row is hashed, even if that was already done when the base was taken.
+ *
+ * Throws `checkpoint-damaged`, naming the damaged checkpoint of the chain.
  */
 export function adoptChain(
   imagePath: string,
@@ -33,7 +37,10 @@ export function adoptChain(
   }
 }
 
-/** Higher than every stamp of the checkpoint, and than everything stamped until now by correct clocks. */
+/**
+ * Returns the timestamp above which a new generation's writes must lie: the checkpoint's latest timestamp, or the
+ * present if that is later.
+ */
 export function floorOf({ hlc }: Manifest, nowMs: number): Hlc {
   const now = hlcFromMs(nowMs);
   return now > BigInt(hlc) ? now : BigInt(hlc);

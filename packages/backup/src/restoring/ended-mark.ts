@@ -1,6 +1,8 @@
 /**
- * An empty file by which an agent tells its next start that the store has a newer generation. Without it, a slow store would cause a loop:
- * each start would give up on the store, and each run would hear of the generation and end. The mark only buys time, and the store decides.
+ * When an agent learns that its cluster was restored, it leaves an empty marker file and exits. The marker tells the
+ * next start to wait for the object store, instead of giving up after a few seconds. Without it, a slow store would
+ * cause a restart loop: each start would time out and use the old data, and each run would then learn of the restore
+ * and exit. The marker only extends the wait, and the store still decides whether the data is replaced.
  */
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +13,7 @@ export function markEnded(nodeDir: string): void {
   writeFileSync(join(nodeDir, FILE), "");
 }
 
-/** A mark counts for one start, so that a store which hangs from then on does not delay every later one. */
+/** Returns whether the marker exists, and deletes it, so that a store which keeps hanging delays only one start. */
 export function takeEndedMark(nodeDir: string): boolean {
   const path = join(nodeDir, FILE);
   if (!existsSync(path)) return false;

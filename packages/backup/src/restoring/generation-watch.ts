@@ -1,9 +1,11 @@
 /**
- * Detects that an operator has rolled back or restored this agent's cluster. Only the record in the object store counts, so a
- * client of the API cannot make an agent discard its data.
+ * Detects that an operator has restored or rolled back this agent's cluster, which starts a new generation. The agent
+ * then exits, and its next start replaces its data. Only the object store is believed, so an API client cannot make an
+ * agent discard its data.
  *
- * Checks on request, regularly, and more often while no other member answers, since members of another generation do not. An agent
- * that has started without the store's answer asks until it has one.
+ * The watch checks the store on request and periodically. It checks more often while no other member responds, because
+ * that is what an agent sees once its peers are in a newer generation. If the agent started without reaching the store,
+ * the watch retries until it succeeds.
  */
 import { foreignStore, generationAfter, generationKey, type ObjectStore, type Standing } from "@patina/checkpoint";
 import { AppError, asAppError } from "@patina/base";
@@ -14,27 +16,31 @@ export interface GenerationWatchOptions {
   readonly objects: ObjectStore;
   readonly cluster: { readonly name: string; readonly generation: number };
   readonly nodeDir: string;
-  /** Why the start could not read the store; undefined if it could. */
+  /** Why the agent could not read the store at startup, or undefined if it could. */
   readonly whyUnread: string | undefined;
   /** The number of other members that answer. */
   readonly others: () => number;
+  /** Checks whether the store belongs to this fleet. */
   readonly standing: () => Promise<Standing>;
-  /** The process must end: its next start restores the checkpoint of the new generation. */
+  /**
+   * Called when there is a newer generation. The process must exit, so that its next start restores that generation.
+   */
   readonly onSuperseded: (error: AppError) => void;
-  /** The check failed. */
+  /** Called when a background check fails. */
   readonly onFailed: (error: unknown) => void;
 }
 
-/** The pause between two tries to read the store for the first time doubles from the first value to the second. */
+/** Until the store has been read once, the pause between retries doubles from the minimum to the maximum. */
 const UNREAD_PAUSE_MIN_MS = 1000;
 const UNREAD_PAUSE_MAX_MS = 10_000;
 const ALONE_EVERY_MS = 30_000;
 /**
- * While other members answer, a look asks for the record of the next generation, and only every fortieth lists the store. A list costs twelve
- * times as much, and also finds a generation whose record is lost, or whose number `region readmit` had to choose higher.
+ * While other members respond, a check only requests the next generation's record, and every fortieth check lists the
+ * store. A listing costs twelve times as much, but also finds a generation whose record is lost, or for which `region
+ * readmit` skipped numbers.
  */
 const LISTING_EVERY = 40;
-/** In a larger cluster each member looks less often, so that the store gets about one request a second. */
+/** With more members than this, each one skips ticks, so that the store gets about one request a second. */
 const LOOKING_AT_ONCE = 30;
 
 const UNKNOWN = { by: "an unknown operator", reason: "the record of the reason is missing from the store" };
@@ -60,15 +66,15 @@ export class GenerationWatch {
     this.#retryAfter(UNREAD_PAUSE_MIN_MS);
   }
 
-  /** The fault in words; undefined without one. */
+  /** The message for `patina status` while the store has never been read, and otherwise undefined. */
   get fault(): string | undefined {
     if (this.#whyUnread === undefined) return undefined;
     return `this agent has not been able to read the checkpoint store since it started, so it can neither take checkpoints nor follow a restore: ${this.#whyUnread}. ${this.#remedy}`;
   }
 
   /**
-   * Returns the newest generation in the object store, and ends the agent if that is not its own. Throws as the object store
-   * does, and `store-foreign`.
+   * Returns the newest generation in the store, and calls `onSuperseded` if it is newer than the agent's. Throws store
+   * errors, and `store-foreign` for another fleet's store.
    */
   async check(): Promise<number> {
     const { objects, cluster, onSuperseded } = this.#options;
@@ -95,7 +101,10 @@ export class GenerationWatch {
     return generation;
   }
 
-  /** For `patina status`. Callers share one request to the store. Throws as the object store does. */
+  /**
+   * Returns the restore that this agent has yet to apply, if any, for `patina status`. Concurrent callers share one
+   * store request, and get its errors.
+   */
   async pending(): Promise<Pending> {
     return (this.#asking ??= this.#askPending().finally(() => (this.#asking = undefined)));
   }
@@ -119,9 +128,9 @@ export class GenerationWatch {
     if (this.#whyUnread === undefined || this.#isClosed) return;
     const onFailed = (thrown: unknown): void => {
       const { code, message, hint = TEST_THE_STORE } = asAppError(thrown);
-      // `doctor` runs with the operator's rights, so it may pass although the store refuses this agent.
+      // `doctor` runs with the operator's permissions, so it may pass although the store denies this agent access.
       this.#remedy = code === "object-store-access-denied" ? hint : TEST_THE_STORE;
-      // Another fleet's store was read, and has a finding of its own.
+      // `store-foreign` means that the store was readable. That problem is reported separately.
       this.#whyUnread = code === "store-foreign" ? undefined : message;
       this.#retryAfter(Math.min(2 * pauseMs, UNREAD_PAUSE_MAX_MS));
     };
@@ -131,8 +140,10 @@ export class GenerationWatch {
   async #lookInTurn(): Promise<void> {
     if (this.#whyUnread !== undefined) return;
     const { objects, cluster } = this.#options;
-    const [look, others] = [this.#looks++, this.#options.others()];
-    const turn = look / Math.max(1, Math.ceil(others / LOOKING_AT_ONCE));
+    const tick = this.#looks++;
+    const others = this.#options.others();
+    const ticksPerCheck = Math.max(1, Math.ceil(others / LOOKING_AT_ONCE));
+    const turn = tick / ticksPerCheck;
     if (!Number.isInteger(turn)) return;
     try {
       const isListing = turn % LISTING_EVERY === 0 || others === 0;

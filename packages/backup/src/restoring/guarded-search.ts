@@ -1,4 +1,12 @@
-/** Finds the most complete checkpoints that `admission.ts` accepts, and remembers the branches that it has left out. */
+/**
+ * Chooses the checkpoints for a restore, leaving out those that `admission.ts` rejects, such as the checkpoints of a
+ * revoked host. It wraps `ChainSearch`, which returns one chain of checkpoints for each branch of the cluster's
+ * history. The rejected branches are remembered, so that the caller can save their rows.
+ *
+ * Revocations are rows inside the checkpoints, so some become known only during the restore. The caller therefore
+ * restores what `next` returns, calls `learn` for each restored database, and then calls `confirm`. If that throws, it
+ * passes the error to `reject`, and calls `next` again.
+ */
 import { AppError, type Hlc, must, originNode } from "@patina/base";
 import type { Branches, Chain, ChainSearch, Manifest } from "@patina/checkpoint";
 import { hostId } from "@patina/security";
@@ -7,23 +15,32 @@ import { type Admission, isAhead, judgeBy, latestStampMs, revokedHostsIn, revoke
 
 export interface Guarding extends Omit<Admission, "hasMembers"> {
   readonly cluster: string;
-  /** Whether other members run. That may take seconds, so it is asked only if it matters. */
+  /** Checks whether other members are running. That can take seconds, so it is called only if the result matters. */
   readonly findMembers?: () => Promise<boolean>;
-  /** The caller can fall back on the checkpoint that opened the generation. */
+  /** Whether the caller can fall back on the generation's initial checkpoint. */
   readonly hasOpening?: boolean;
   readonly say: (message: string) => void;
 }
 
-/** Revocations are rows, so only a restore shows them. That restore then begins again. */
+/**
+ * Thrown when the restored rows reveal that a chosen checkpoint came from a revoked host. The restore then starts
+ * again.
+ */
 class TakerRevoked extends AppError {}
 
 export class GuardedSearch {
   readonly #search: ChainSearch;
   #refused: readonly Chain[] = [];
-  /** The nodes that took any refused checkpoint. Hosts that were shut out together hold each other's versions. */
+  /**
+   * The nodes that took any rejected checkpoint. All are tracked, because hosts that were excluded together have each
+   * other's writes.
+   */
   readonly #takers = new Set<string>();
   #guarding: Guarding & Admission;
-  /** Refused checkpoints that are restored all the same: the only ones, or one with which an earlier release opened the generation. */
+  /**
+   * The ids of rejected checkpoints that are restored anyway, because there are no others, or because an earlier
+   * release opened the generation with one.
+   */
   readonly #excepted = new Set<string>();
 
   constructor(search: ChainSearch, guarding: Guarding) {
@@ -31,7 +48,7 @@ export class GuardedSearch {
     this.#guarding = { ...guarding, hasMembers: false };
   }
 
-  /** Known once a branch is refused. */
+  /** Whether other members are running. The value is reliable only once a branch has been rejected. */
   get hasMembers(): boolean {
     return this.#guarding.hasMembers;
   }
@@ -48,12 +65,15 @@ export class GuardedSearch {
     );
   }
 
-  /** Undefined if no further checkpoint is worth a try. */
+  /** Returns the chains to try next, or undefined if there are none left. */
   async next(): Promise<Branches | undefined> {
     const { findMembers, hasOpening = false, say } = this.#guarding;
     const all = await this.#search.next();
-    if (findMembers !== undefined && all?.map(tipOf).some(judgeBy({ ...this.#guarding, hasMembers: true })) === true)
-      this.#guarding = { ...this.#guarding, hasMembers: await findMembers() };
+    if (findMembers !== undefined) {
+      // The rules are stricter while members are running. If every branch passes those, there is no need to ask.
+      const failsStrictRules = all?.map(tipOf).some(judgeBy({ ...this.#guarding, hasMembers: true })) === true;
+      if (failsStrictRules) this.#guarding = { ...this.#guarding, hasMembers: await findMembers() };
+    }
     const refusalOf = judgeBy(this.#guarding);
     const isRefused = (manifest: Manifest): boolean => {
       if (refusalOf(manifest) === undefined) return false;
@@ -64,6 +84,7 @@ export class GuardedSearch {
     this.#refused = [];
     if (refused.length === 0) return all;
     const admitted = await this.#search.without(isRefused);
+    // If there is no other source of data, a rejected checkpoint is better than an empty cluster.
     const isWaived = admitted === undefined && !this.hasMembers && !hasOpening;
     const verdict = isWaived ? "is restored for lack of another checkpoint, although" : "is left out, because";
     for (const tip of refused.map(tipOf)) say(`${tip.id} ${verdict} ${refusalOf(tip)}`);
@@ -73,14 +94,17 @@ export class GuardedSearch {
     return admitted;
   }
 
-  /** Call it for each branch before they are merged: a host that hears of its revocation late records a later time. */
+  /**
+   * Reads the revocations in a restored database. Call it for each branch before merging, because a host that learns of
+   * its revocation late records a later time, which would win the merge.
+   */
   learn(database: string): void {
     const { revoked, cluster } = this.#guarding;
     const found = revokedHostsIn(queryImage(database, HOST_REVOCATIONS), cluster);
     this.#guarding = { ...this.#guarding, revoked: [...revoked, ...found] };
   }
 
-  /** Throws an error for `reject` if a branch is refused after all. */
+  /** Throws if the revocations learned since `next` rule out one of the branches. Pass that error to `reject`. */
   confirm(branches: Branches): void {
     const refusalOf = judgeBy(this.#guarding);
     const isRefused = (tip: Manifest): boolean => !this.#excepted.has(tip.id) && refusalOf(tip) !== undefined;
@@ -88,13 +112,18 @@ export class GuardedSearch {
       throw new TakerRevoked("checkpoint-conflict", "a revoked host took this checkpoint");
   }
 
-  /** Whether a refused branch may supply the versions of an origin, whose latest stamp there is `hlc`. */
+  /**
+   * Returns a filter for the writers (origins) whose writes may still be taken from a rejected branch. `hlc` is the
+   * writer's latest timestamp in that branch.
+   */
   admitsFrom({ takenAtMs }: Manifest): (origin: string, hlc: Hlc) => boolean {
     const shutOut = new Set([...this.#takers, ...revokedSince(this.#guarding.revoked).keys()]);
     return (origin, hlc) => !shutOut.has(originNode(origin)) && !isAhead(hlc, latestStampMs(this.#guarding, takenAtMs));
   }
 
-  /** Like `ChainSearch.reject`. */
+  /**
+   * Records why these branches could not be restored. Rethrows errors that are about neither damage nor a revocation.
+   */
   reject([chain]: Branches, thrown: unknown): void {
     if (!(thrown instanceof TakerRevoked)) this.#search.reject(tipOf(chain).id, thrown);
   }

@@ -1,11 +1,12 @@
 /**
- * Runs before an agent opens its data directory. A node without data, and a node whose generation was rolled back, start from
- * everything that the store has, however old, or from the checkpoint that opened the current generation. So a lost node, a lost region and a rolled-
- * back region all recover by starting their agents.
+ * Restores an agent's data directory at startup if that is needed, before the database is opened. A node needs it if it
+ * has no data, or if an operator's restore has started a newer generation than its data belongs to. The node then
+ * starts from all checkpoints of the current generation, however old, or from that generation's initial checkpoint. A
+ * lost node, a lost region and a rolled-back region therefore all recover by simply starting their agents.
  *
- * No node starts with less than the store shows: it copies from a member, or does not start.
- *
- * The old directory is kept under another name, with a file of all rows that the checkpoint lacks.
+ * A node never accepts data loss on its own. If the store shows more writes than can be restored, the node copies from
+ * a running member, or does not start. An old data directory is kept under another name, together with a file of all
+ * rows that the checkpoint lacks.
  */
 import { copyFile } from "node:fs/promises";
 import { existsSync } from "node:fs";
@@ -63,47 +64,67 @@ export interface Start {
   readonly objects: ObjectStore | undefined;
   readonly cluster: string;
   readonly nodeDir: string;
-  /** A copy of the node's database, if its disk takes no writes, so that SQLite cannot read it there. */
+  /**
+   * The path of a copy of the database. It is needed if the node's disk is not writable, because SQLite cannot open the
+   * original then.
+   */
   readonly databasePath?: string | undefined;
   /** Whether a node without data starts from a checkpoint. */
   readonly bootstrap: boolean;
-  /** Left out by a caller that has made sure that the store is this fleet's. */
+  /** This agent's fleet identity. Omit it only if the store is already known to belong to this fleet. */
   readonly claimant?: Claimant;
-  /** If the newest checkpoint is damaged, a node without data copies from one of these, if that runs. */
+  /**
+   * The addresses of other members. If the newest checkpoint is damaged, a node without data copies from one that is
+   * running.
+   */
   readonly seeds?: readonly string[];
-  /** The generation of the seeds that run; undefined if none tells it. A node without data needs it if the store names none. */
+  /**
+   * Asks the running seeds for their generation, and gives undefined if none responds. An empty node needs this if the
+   * store cannot tell it.
+   */
   readonly generationAtSeeds?: () => Promise<number | undefined>;
-  /** For a caller that keeps asking the store: a node with data starts with it after this time, or after any error of the store or its key. */
+  /**
+   * If set, a node that has data starts with it after this timeout, or after any error of the store or its key. The
+   * caller must then keep checking the store.
+   */
   readonly lookWithinMs?: number;
-  /** The time that the agent believes. It counts if the store's clock is behind it. */
+  /** The agent's clock. Timestamps are checked against it if the store's clock is behind. */
   readonly wallMs?: () => number;
-  /** The node starts without the store's answer. */
+  /** Called if the node starts without having read the store. */
   readonly onUnread?: (reason: string) => void;
   readonly onRestored?: (restored: Restored) => void;
-  /** The newest state cannot be restored, so the node copies from a member. */
+  /** Called if the newest state cannot be restored, so that the node copies from a member. */
   readonly onDamaged?: (reason: string) => void;
-  /** The node cannot start yet, and will try again. */
+  /** Called if the node cannot start yet, and will retry. */
   readonly onWaiting?: (wait: Wait) => void;
   /** Receives each step with its reason, for the log. */
   readonly say: (message: string, details: Readonly<Record<string, string | number>>) => void;
   readonly onProgress?: OnProgress;
 }
 
-/** The pause between two tries to reach the store doubles from the first value to the second. */
+/** The pause between attempts to reach the store doubles from the minimum to the maximum. */
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 10_000;
-/** A store that hangs fails only after minutes. Later tries wait that long, so that a slow store can still restore a lost region. */
+/**
+ * On its first attempt, an empty node turns to its seeds after this time, because a hanging store takes minutes to
+ * fail. Later attempts have no such timeout, so that a slow store can still restore a lost region.
+ */
 const ASK_SEEDS_AFTER_MS = 15_000;
 
-/** Files of the node itself, which survive a restore. The followed apps are other regions' machines, which no restore concerns. */
+/**
+ * The node's own files, which survive a restore. `followed.db` caches other regions' machines, which a restore here
+ * does not affect.
+ */
 const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
 
 const FIRST_GENERATION = 1;
 
 /**
- * Returns the generation for a node without data. Throws `data-dir-in-use`, `disk-full`, `checkpoint-damaged`, `store-foreign`, and
- * other errors that need a person. While the store is out of reach, a node with usable data starts with it. Any other node waits for as
- * long as it takes, unless a seed tells it the generation: it cannot tell a lost region from a new one.
+ * Prepares the data directory, and returns the generation in which to create the database if there is none. Throws
+ * `data-dir-in-use`, `disk-full`, `checkpoint-damaged`, `store-foreign`, and other errors that need an operator.
+ *
+ * If the store is unreachable, a node with usable data starts with that data. Any other node waits indefinitely, unless
+ * a seed tells it the generation, because it cannot tell a lost region from a new one.
  */
 export async function prepareDataDir(start: Start): Promise<number> {
   const { objects, nodeDir, bootstrap, say } = start;
@@ -113,6 +134,7 @@ export async function prepareDataDir(start: Start): Promise<number> {
     return (isEmpty ? await start.generationAtSeeds?.() : undefined) ?? FIRST_GENERATION;
   }
   DataDir.assertUnused(nodeDir);
+  // `present` is the generation of the local database, or undefined if the node has no data.
   const present = generationIn(start.databasePath ?? join(nodeDir, DATABASE_FILE));
   let needsStore = present === undefined && bootstrap;
   let named = FIRST_GENERATION;
@@ -120,7 +142,8 @@ export async function prepareDataDir(start: Start): Promise<number> {
   const isEnded = takeEndedMark(nodeDir);
   for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
     try {
-      // Only a node that will ask the store again may give up early. Any other would take a slow store for one without a generation.
+      // Only a node that will ask the store again may time out. Any other node would miss a restore just because the
+      // store is slow.
       const mayTurnToSeeds = needsStore && pauseMs === RETRY_MIN_MS && start.generationAtSeeds !== undefined;
       const usualMs = isEnded || needsStore ? undefined : lookWithinMs;
       const withinMs = mayTurnToSeeds ? ASK_SEEDS_AFTER_MS : usualMs;
@@ -138,10 +161,11 @@ export async function prepareDataDir(start: Start): Promise<number> {
       const canServe = lookWithinMs !== undefined && !needsStore;
       if (!canServe && !mayPass(thrown)) throw thrown;
       const details = { code, reason };
-      // A seed may have missed a rollback. The store corrects that once it answers, but one that has moved never will.
+      // A seed may have missed a rollback. The store corrects that once it responds, but a store that has moved never
+      // will.
       const mayAsk = present === undefined && (code !== "object-store-moved" || !needsStore);
       const atSeeds = mayAsk ? await start.generationAtSeeds?.() : undefined;
-      // A generation that the store has named during this start is not given up for an earlier one.
+      // Never follow the seeds into an older generation than the store has already reported.
       if (atSeeds !== undefined && atSeeds >= named) return beginUnread(start, atSeeds, "empty", details);
       if (!needsStore)
         return beginUnread(start, present ?? FIRST_GENERATION, present === undefined ? "empty" : "as it is", details);
@@ -153,7 +177,10 @@ export async function prepareDataDir(start: Start): Promise<number> {
   }
 }
 
-/** Undefined if the node's data stays. Only reads, so a start may leave it running. */
+/**
+ * Returns the generation to restore, or undefined if the node keeps its data. It only reads, so it can be abandoned
+ * after a timeout.
+ */
 async function generationToBegin(
   { cluster, claimant }: Start,
   objects: ObjectStore,
@@ -168,7 +195,10 @@ async function generationToBegin(
   return now ?? { generation: FIRST_GENERATION, opened: undefined };
 }
 
-/** A store that was emptied names no generation until the members have filled it again. Undefined unless they are in a later one. */
+/**
+ * Handles a store that was emptied, and so looks like a new region's until the members refill it. Returns the seeds'
+ * generation if the store has no checkpoint and the seeds are past the first generation.
+ */
 async function generationBeyond(start: Start, objects: ObjectStore): Promise<number | undefined> {
   const { cluster, generationAtSeeds, say } = start;
   if (generationAtSeeds === undefined || (await listCheckpoints(objects, cluster, undefined, 1)).length > 0)
@@ -179,7 +209,7 @@ async function generationBeyond(start: Start, objects: ObjectStore): Promise<num
   return generation;
 }
 
-/** Like `generationAfter`, but also finds a record of which only the copy is left. */
+/** Like `generationAfter`, but also finds a generation whose record survives only as a backup copy. */
 async function generationOf(
   objects: ObjectStore,
   cluster: string,
@@ -209,20 +239,24 @@ function beginUnread(
   return generation;
 }
 
-/** An agent that waits for the store opens no port, so the agents of a lost region do not take each other for members. */
+/**
+ * Whether any seed has its port open. A waiting agent opens no port, so the empty agents of a lost region do not
+ * mistake each other for members with data.
+ */
 export async function isAnyRunning(seeds: readonly string[]): Promise<boolean> {
   return (await Promise.all(seeds.map(whyUnreachable))).includes(undefined);
 }
 
-/** For a node without data. An operator may have opened a new generation for its region. */
+/** Prepares a node that has no data. `now` is the current generation, which an operator may have just opened. */
 async function beginFromCheckpoint(start: Start, objects: ObjectStore, now: CurrentGeneration): Promise<void> {
   if (await beginFromIntact(start, objects, now, undefined)) return;
   start.say("this node starts empty: it copies everything from the other members", {});
 }
 
 /**
- * Starts from all branches of the generation, or else from the checkpoint that opened it. False if the node is to copy everything from its
- * peers. Throws `checkpoint-damaged` if the newest state cannot be restored, and no member runs that has it.
+ * Restores all branches of the generation, or else its initial checkpoint. Returns false if the node should copy
+ * everything from its peers instead. Throws `checkpoint-damaged` if the newest state cannot be restored, and no running
+ * member can supply it.
  */
 async function beginFromIntact(
   start: Start,
@@ -236,7 +270,8 @@ async function beginFromIntact(
   const newest = newestAt(own, nowMs)?.id ?? "";
   const search = new ChainSearch(objects, cluster, own.filter(({ id }) => id <= newest).reverse());
   await search.findVanished(now.generation);
-  // Until a generation has a checkpoint, a running seed may be of the one before.
+  // Trust a running seed only once this generation has a checkpoint. Until then, the seed may still be in the previous
+  // one.
   const hasMembers = own.length > 0 || search.damaged.length > 0;
   if (!bootstrap && hasMembers) return false;
   const copyOrThrow = async (thrown: unknown): Promise<false> => {
@@ -252,11 +287,14 @@ interface Searching {
   readonly nowMs: number;
   readonly fence: Manifest | undefined;
   readonly search: ChainSearch;
-  /** Rethrows, unless the error is about damage and a member runs. */
+  /** Returns false if the error is about damage and a running member can supply the data. Otherwise it rethrows. */
   readonly copyOrThrow: (thrown: unknown) => Promise<false>;
 }
 
-/** Throws `checkpoint-damaged` if a restore of these chains lacks writes, and leaves a note of those for the members. */
+/**
+ * Throws `checkpoint-damaged` if restoring these chains would lose writes, and records those writes in the store for
+ * the members.
+ */
 async function assertNoLoss(
   { cluster, say }: Start,
   objects: ObjectStore,
@@ -305,14 +343,20 @@ function refusedBy(guard: GuardedSearch | undefined): string[] {
   return guard?.refused.map((chain) => tipOf(chain).id) ?? [];
 }
 
-/** If the generation's opening is a branch, the node starts from that one, since only that sets up the generation's fence. */
+/**
+ * Puts the generation's initial checkpoint first if it is one of the branches. Only starting from it sets up the rule
+ * that rejects the previous generation's later writes.
+ */
 function inOrder(branches: Branches, opened: GenerationRecord | undefined): Pick<BeginFrom, "branches" | "opened"> {
   const opening = branches.find((chain) => tipOf(chain).id === opened?.manifestId);
   if (opened === undefined || opening === undefined) return { branches };
   return { branches: [opening, ...branches.filter((chain) => chain !== opening)], opened };
 }
 
-/** Every member must start from the same state here, so no older checkpoint can replace a damaged one. */
+/**
+ * Restores the generation's initial checkpoint. All members must start from the same state, so there is no fallback if
+ * it is damaged.
+ */
 async function beginFromOpening(
   begin: Omit<BeginFrom, "branches"> & Pick<Start, "cluster">,
   id: string,
@@ -329,8 +373,7 @@ async function beginFromOpening(
 }
 
 /**
- * For a node whose generation has ended: its data must not be used. The rows that the new generation's checkpoint lacks are
- * saved to a file.
+ * Replaces the data of a node whose generation has ended. The rows that the new generation lacks are saved to a file.
  */
 async function beginAnew(start: Start, objects: ObjectStore, now: CurrentGeneration, present: number): Promise<void> {
   const { cluster, nodeDir, say } = start;
@@ -347,7 +390,10 @@ async function beginAnew(start: Start, objects: ObjectStore, now: CurrentGenerat
   say("this node starts empty; its old data directory was moved", { quarantine });
 }
 
-/** If the opening or its record is lost, a later checkpoint serves: it holds the same versions of earlier writers. */
+/**
+ * Returns the checkpoint that separates kept writes from reverted ones, which is the generation's initial checkpoint.
+ * If that or its record is lost, a later checkpoint will do, because it has the same versions of the earlier writers.
+ */
 async function fenceOf(objects: ObjectStore, cluster: string, opening?: string): Promise<Manifest | undefined> {
   const found = opening === undefined ? undefined : await ifReadable(objects, cluster, opening);
   return found ?? readManifest(objects, cluster, "latest").catch(unlessDamage);
@@ -356,13 +402,16 @@ async function fenceOf(objects: ObjectStore, cluster: string, opening?: string):
 export interface BeginFrom extends Pick<Start, "nodeDir" | "say" | "onRestored"> {
   readonly objects: ObjectStore;
   readonly branches: Branches;
-  /** The generation to open; without it the node joins the checkpoint's own. */
+  /** The record of the generation to start. Without it, the node joins the checkpoint's own generation. */
   readonly opened?: GenerationRecord;
-  /** The old directory's rows beyond this checkpoint are saved to a file. */
+  /** If set, rows of the old database that were written after this checkpoint are saved to a file. */
   readonly fence?: Manifest | undefined;
-  /** Has chosen the branches. */
+  /** The search that chose the branches. */
   readonly guard?: GuardedSearch;
-  /** Checkpoints whose further rows are put aside. Default: those that `guard` has refused. */
+  /**
+   * The ids of rejected checkpoints, whose additional rows are saved to files. The default is those that `guard`
+   * rejected.
+   */
   readonly refused?: readonly string[];
   readonly onProgress?: OnProgress;
 }
@@ -407,7 +456,10 @@ export function quarantineName(generation: number): string {
   return `replaced-by-generation-${generation}`;
 }
 
-/** The first name may be taken by an earlier restore into the same generation. */
+/**
+ * Returns an unused suffix for the old data directory. An earlier restore into the same generation may have taken the
+ * usual one.
+ */
 function quarantineNameIn(nodeDir: string, generation: number): string {
   const name = quarantineName(generation);
   for (let n = 1; ; n++) {
@@ -429,7 +481,10 @@ function keepOwnRows(nodeDir: string, image: string, say: Start["say"]): void {
   }
 }
 
-/** Always writes the file anew, since an earlier, interrupted restore may have left an incomplete one. */
+/**
+ * Saves the old database's rows that the checkpoint lacks. It always rewrites the file, which an interrupted restore
+ * may have left incomplete.
+ */
 function salvageInto(nodeDir: string, since: Manifest, say: Start["say"], restored?: string): void {
   const database = join(nodeDir, DATABASE_FILE);
   const path = join(nodeDir, "salvage.ndjson");
@@ -445,7 +500,10 @@ function salvageInto(nodeDir: string, since: Manifest, say: Start["say"], restor
   }
 }
 
-/** This node may know of revocations that the restore could not see, because the node was down, or they came a moment later. */
+/**
+ * Reads the revocations in the old database. The restore command may have missed some, because this node was down or
+ * they arrived just afterwards.
+ */
 function revocationsIn(nodeDir: string, say: Start["say"]): ReadonlySet<string> {
   const database = join(nodeDir, DATABASE_FILE);
   try {

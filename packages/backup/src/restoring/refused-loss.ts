@@ -1,9 +1,12 @@
-/** The error of an agent that could start only with less than the store shows, and the remedy that `patina status` repeats. */
+/**
+ * A starting agent never accepts data loss on its own. If damaged checkpoints would make it start without some of the
+ * backed-up writes, it gets the error in this file, and waits. `patina status` shows the same remedy to the operator.
+ */
 import { AppError } from "@patina/base";
 import type { Damaged } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 
-/** Throws `checkpoint-damaged` unless there are no losses. */
+/** Throws `checkpoint-damaged` if there are any losses. */
 export function refuseLoss(cluster: string, losses: readonly Damaged[]): void {
   const [first] = losses;
   if (first === undefined) return;

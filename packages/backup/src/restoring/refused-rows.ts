@@ -1,4 +1,8 @@
-/** Puts the rows of refused checkpoints aside, in the directory of the database that lacks them. Its agent reports these files. */
+/**
+ * A restore rejects some checkpoints, such as those of a revoked host, but an operator may still want their rows. This
+ * file restores each rejected checkpoint into a temporary directory, and saves the rows that the new database lacks in
+ * a file beside that database. The agent then reports the file, and `patina salvage` can replay it.
+ */
 import { dirname, join } from "node:path";
 import { AppError, parseHoldings } from "@patina/base";
 import { type ObjectStore, readChain } from "@patina/checkpoint";

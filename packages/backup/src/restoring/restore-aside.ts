@@ -1,6 +1,8 @@
 /**
- * Restores a checkpoint into a temporary directory, with the code of a real restore. Only this proves that the checkpoint can be
- * restored: each delta is applied, and every digest is compared.
+ * Restores checkpoints into a temporary directory, without touching any agent's data. It uses the code of a real
+ * restore, which applies each delta and compares every digest. Test restores use it to prove that a checkpoint works,
+ * and operator commands use it to read an earlier state. If checkpoints have diverged into several branches, as during
+ * a network partition, this file also merges them.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -36,12 +38,15 @@ export interface RestoreAside {
   readonly prefix: string;
   /** Decompresses in the calling thread instead of Node's thread pool. */
   readonly isInWorker?: boolean;
-  /** Trusts no check that was made when the checkpoint was taken. */
+  /** Hashes every row, even if that was already done when the checkpoint was taken. */
   readonly isTest?: boolean;
   readonly onProgress?: OnProgress | undefined;
 }
 
-/** Returns what `use` makes of the restored database. Throws `disk-full` before it fetches anything, and `checkpoint-damaged`. */
+/**
+ * Calls `use` with the path of the restored database, returns its result, and deletes the copy. Throws `disk-full`
+ * (before downloading anything) or `checkpoint-damaged`.
+ */
 export async function restoreAside<T>(restore: RestoreAside, use: (database: string) => T | Promise<T>): Promise<T> {
   const { objects, chain, prefix, isInWorker = false, onProgress = () => undefined } = restore;
   const aside = await mkdtemp(prefix);
@@ -53,7 +58,8 @@ export async function restoreAside<T>(restore: RestoreAside, use: (database: str
       dataDir: restored,
       replace: false,
       onProgress: (progress) => {
-        // These steps only rename the temporary directory, but read as if an agent's data were replaced.
+        // Hide these phases. Here they only rename a temporary directory, but they would suggest that an agent's data
+        // is being replaced.
         if (progress.phase !== "quarantine" && progress.phase !== "publish") onProgress(progress);
       },
       quarantineName: "old",
@@ -67,7 +73,10 @@ export async function restoreAside<T>(restore: RestoreAside, use: (database: str
   }
 }
 
-/** Adds the further branches to `database`, which was restored from the first. Throws like `restoreAside` and `guard.confirm`. */
+/**
+ * Merges the other branches into `database`, which was restored from the first. Throws like `restoreAside` and
+ * `guard.confirm`.
+ */
 export async function mergeBranches(
   database: string,
   branches: Branches,
@@ -84,13 +93,16 @@ export async function mergeBranches(
   guard?.confirm(branches);
 }
 
-/** A refused branch may have the only copy of other members' versions, and of its own host's revocation. Throws like `restoreAside`. */
+/**
+ * Merges the acceptable parts of rejected branches. Such a branch may have the only copy of other members' writes, and
+ * of its own host's revocation. Throws like `restoreAside`.
+ */
 export async function mergeRelayed(
   database: string,
   guard: GuardedSearch,
   restore: Omit<RestoreAside, "chain">,
 ): Promise<void> {
-  // Running members have their versions whole, while the branch may have overwritten parts of them.
+  // Running members are a better source, because the rejected host may have overwritten parts of their transactions.
   if (guard.hasMembers) return;
   for (const chain of guard.refused) {
     const editor = { node: newNodeId(), wallMs: Math.floor(await restore.objects.now()) };
@@ -105,11 +117,11 @@ export interface RestoreState extends Omit<RestoreAside, "chain"> {
   readonly cluster: string;
   /** `latest` or a time, for everything that the store has up to then. An id selects only that checkpoint. */
   readonly which: string;
-  /** Hears of damage that costs writes, before `use` is called. */
+  /** Called, before `use`, for each damaged checkpoint whose writes are lost. */
   readonly onDamaged?: (damaged: Damaged) => void;
   /** Revocations that the checkpoints may lack. */
   readonly revoked?: readonly RevokedHost[];
-  /** Leaves out checkpoints with later stamps. */
+  /** Checkpoints with timestamps after this time are rejected. */
   readonly stampsUntilMs?: number;
   readonly say?: (message: string) => void;
 }
@@ -124,7 +136,10 @@ export interface RestoredState {
   readonly refused: readonly string[];
 }
 
-/** Returns what `use` makes of the most complete state that can be restored. Throws `checkpoint-damaged` if none can. */
+/**
+ * Calls `use` with the most complete state that can be restored, and returns its result. Throws `checkpoint-damaged` if
+ * there is none.
+ */
 export async function withRestoredState<T>(
   restore: RestoreState,
   use: (state: RestoredState) => T | Promise<T>,

@@ -1,20 +1,26 @@
-/** The event that a restore leaves in the cluster's record. */
+/**
+ * Builds the entry for the cluster's event log when an agent has started from a checkpoint. The action is `restore` if
+ * an operator started a new generation, and `recover` if the agent restored its data on its own.
+ */
 import type { GenerationRecord, Manifest } from "@patina/checkpoint";
 import type { EventStart } from "@patina/database";
 
-/** What an agent has started from. */
+/** The checkpoint from which an agent has started. */
 export interface Restored {
   readonly newest: Pick<Manifest, "id" | "takenAtMs">;
-  /** Set if that checkpoint opens a generation, which an operator has ordered. */
+  /** The generation's record, if the checkpoint is the one from which an operator's restore started that generation. */
   readonly opened: GenerationRecord | undefined;
 }
 
-/** The command and every agent derive the same key, so a restore is one event. */
+/** The restore command and all agents derive the same event key, so one restore appears as one event. */
 export function keyOfGeneration(generation: number): string {
   return `generation-${generation}`;
 }
 
-/** Today's command puts its event into the checkpoint itself. The agents make up for the command of an earlier release. */
+/**
+ * The restore command normally puts its event into the checkpoint itself. Agents record it too, because commands of
+ * earlier releases do not.
+ */
 export function eventOfRestore(
   { newest, opened }: Restored,
   agent: string,

@@ -1,6 +1,7 @@
 /**
- * Keeps an agent waiting while the store shows a newer state than it can restore. The wait ends when a member runs, when the store is
- * repaired, or when an operator has accepted the loss by a restore.
+ * Keeps a starting agent waiting while its cluster's newest checkpoint is damaged, because starting from an older one
+ * would silently lose writes. The wait ends when a member with data is running, when the store is repaired, or when an
+ * operator accepts the loss by running a restore.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
@@ -15,13 +16,17 @@ import {
 import { systemNow } from "@patina/system";
 import { isAnyRunning, prepareDataDir, type Start } from "./prepare-data-dir.js";
 
-/** A look costs a few requests, and the pause before it doubles from the first value to the second. */
+/** The pause between polls for a change, which doubles from `min` to `max`. A poll costs only a few requests. */
 const LOOK_AFTER_MS = { min: 1000, max: 10_000 } as const;
-/** A try may download the whole region. If a look shows nothing new, the time between two tries doubles up to this. */
+/**
+ * A restore attempt may download the whole region. While polls show no change, the time between attempts doubles up to
+ * this limit.
+ */
 const TRY_AFTER_MS_MAX = 10 * 60_000;
 
 /** Like `prepareDataDir`, but waits instead of throwing `checkpoint-damaged`. */
 export async function prepareOrWait(start: Start, pause: (ms: number) => Promise<unknown> = delay): Promise<number> {
+  // Retries have no timeout, because the first attempt has shown that the local data cannot be used.
   const { objects, lookWithinMs: _, ...patient } = start;
   if (objects === undefined) return prepareDataDir(start);
   const watch = new Watch(start, objects);
@@ -45,6 +50,7 @@ export async function prepareOrWait(start: Start, pause: (ms: number) => Promise
   }
 }
 
+/** Polls for a change that makes another restore attempt worthwhile. */
 class Watch {
   readonly #start: Start;
   readonly #objects: ObjectStore;
@@ -61,7 +67,10 @@ class Watch {
     this.#failure = { reason, tookMs };
   }
 
-  /** Whether the generation has changed, or a seed has come or gone. Also leaves the note that this agent waits. */
+  /**
+   * Whether the generation has changed, or a seed has started or stopped. Once a minute, it also writes the reason for
+   * waiting to the store.
+   */
   async hasNews(): Promise<boolean> {
     const { cluster, seeds = [], say } = this.#start;
     const before = this.#seen;

@@ -1,4 +1,9 @@
-/** Writes a batch of an undo or a replay at one agent. The same batch may be sent again if its answer was lost. */
+/**
+ * The agent's side of `patina region undo` and `patina salvage replay`, which write earlier row values back into a
+ * running cluster. The command sends the rows in batches. Each row is written only if it has not changed since the
+ * command read it, and the response lists the rows that were skipped. A batch can safely be sent again if its response
+ * was lost.
+ */
 import type { AgentPort, RewriteAnswer, RewriteBatch } from "@patina/api";
 import { AppError, type ErrorCode, messageOf, type RowWrite, type SqlValue } from "@patina/base";
 import { decodeKey, defaultStoreLimits, parseSchema, type TableSchema } from "@patina/database";
@@ -6,7 +11,9 @@ import { isSameRow } from "./decide.js";
 
 type Agent = Pick<AgentPort, "cluster" | "schema" | "write" | "object">;
 
-/** One row can cause these, and must not hold up the others. */
+/**
+ * A single row can cause these errors. The batch is then retried row by row, so that the other rows are still written.
+ */
 const ROW_ERRORS: readonly ErrorCode[] = [
   "not-owner",
   "sql-error",
@@ -15,7 +22,7 @@ const ROW_ERRORS: readonly ErrorCode[] = [
   "transaction-too-large",
 ];
 
-/** Throws `not-ready`, `generation-over`, `table-unknown`, `bad-request`, and the errors of the store. */
+/** Throws `not-ready`, `generation-over`, `table-unknown`, `bad-request`, and database errors. */
 export async function rewriteAt(agent: Agent, hasSynced: boolean, batch: RewriteBatch): Promise<RewriteAnswer> {
   const table = tableFor(agent, hasSynced, batch);
   const writes = batch.rows.map((row): RowWrite => ({
@@ -38,7 +45,10 @@ export async function rewriteAt(agent: Agent, hasSynced: boolean, batch: Rewrite
   return { left: (await Promise.all(each)).flat() };
 }
 
-/** The schema names none of the engine's own tables, so tokens and members cannot be written here. */
+/**
+ * Validates the batch, and returns its table. The user's schema has none of Patina's internal tables, so a batch cannot
+ * write tokens or members.
+ */
 function tableFor(agent: Agent, hasSynced: boolean, batch: RewriteBatch): TableSchema {
   const hint = "Run the command again.";
   const { name, generation } = agent.cluster;
@@ -61,6 +71,7 @@ function valuesOf(columns: readonly string[], base64: string): Record<string, Sq
   }
 }
 
+/** Whether the row already has the wanted values, for example because an earlier attempt wrote them. */
 function hasState(agent: Agent, table: TableSchema, { values, deleted }: RowWrite): boolean {
   const found = agent.object(table.name, Object.fromEntries(table.key.map((name) => [name, values[name] ?? null])));
   const present = found && Object.keys(values).map((name) => found.values[name] ?? null);

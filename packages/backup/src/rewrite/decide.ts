@@ -1,26 +1,44 @@
-/** Decides what an undo or a replay does with one row. */
+/**
+ * Decides what `patina region undo` or `patina salvage replay` does with one row. It compares the wanted values, which
+ * come from a checkpoint or from saved rows, with the row in the running cluster. The row is then written, needs no
+ * change, or is left alone for a reason that the command reports.
+ */
 import { type Hlc, hlcFromMs, type SqlValue } from "@patina/base";
 import { isSameValue } from "@patina/database";
 
-/** Why a row keeps its present state. */
+/**
+ * Why a row is left unchanged:
+ *
+ * - `earlier`, `newer`: its last write is outside the `Bounds`.
+ * - `moved`: its machine has moved between regions.
+ * - `registered`: a running registrar maintains it.
+ * - `handed-over`: it now belongs to another worker.
+ * - `owner-absent`: the agent that would have to write it is not available.
+ * - `refused`: the agent rejected the write.
+ */
 export type LeftBecause = "earlier" | "newer" | "moved" | "registered" | "handed-over" | "owner-absent" | "refused";
 export type Action = "insert" | "update" | "delete";
 
 /** A row in the running cluster. */
 export interface Present {
-  /** Undefined if it does not exist. */
+  /** Undefined if the row does not exist. */
   readonly values: readonly SqlValue[] | undefined;
-  /** Of its last write or its deletion; undefined if the cluster remembers neither. */
+  /**
+   * The timestamp and ownership epoch of the row's last write or deletion. Undefined if the cluster remembers neither.
+   */
   readonly stamp: { readonly hlc: Hlc; readonly epoch: number } | undefined;
 }
 
 /** Which writes may be replaced. */
 export interface Bounds {
-  /** Writes in this span stay: the checkpoint lacks them, but they were made before the time that the operator named. */
+  /**
+   * Writes in this interval are kept. The checkpoint lacks them, but they were made before the time that the operator
+   * asked for.
+   */
   readonly earlier?: { readonly after: Hlc; readonly upTo: Hlc } | undefined;
-  /** Later writes stay. */
+  /** Writes after this timestamp are kept. */
   readonly until: Hlc;
-  /** So do the writes of an owner who took the row after this epoch, whatever the clocks say. */
+  /** Writes by an owner who took over the row after this epoch are kept too, whatever their timestamps. */
   readonly epoch?: number | undefined;
 }
 
@@ -31,13 +49,14 @@ export interface Rules {
 }
 
 export interface RowCase {
+  /** The values that the row should have, or undefined if it should not exist. */
   readonly wanted: readonly SqlValue[] | undefined;
   readonly present: Present;
   readonly bounds: Bounds;
   readonly owners: { readonly wanted: string | undefined; readonly present: string | undefined };
-  /** Another region has the other half of this machine's move. */
+  /** Whether the machine has moved to or from another region. Changing this row would revert only half of that move. */
   readonly hasMoved: boolean;
-  /** A running registrar keeps this row as it finds the machine. */
+  /** Whether a running registrar keeps this row in line with the real machine. */
   readonly isRegistered: boolean;
 }
 
@@ -50,11 +69,12 @@ export const ACTIONS: readonly Action[] = ["insert", "update", "delete"];
 
 export function decide(row: RowCase, rules: Rules): Decision {
   const { wanted, present, bounds, owners } = row;
-  const action = wanted === undefined ? "delete" : present.values === undefined ? "insert" : "update";
+  const writeAction = present.values === undefined ? "insert" : "update";
+  const action = wanted === undefined ? "delete" : writeAction;
   if (isSameRow(wanted, present.values) || !rules.actions.includes(action)) return { kind: "nothing" };
   const why = outOfBounds(present, bounds) ?? elsewhere(row, rules);
   if (why !== undefined) return { kind: "leave", why };
-  // Only the present owner may change a row, and only its future owner may create it or take it from nobody.
+  // Only the current owner may change a row. A row that is missing or has no owner must be written by its future owner.
   const owner = owners.present ?? owners.wanted;
   return { kind: "write", action, owner, unlessAfter: present.stamp?.hlc ?? bounds.until };
 }
@@ -65,7 +85,10 @@ function outOfBounds({ stamp }: Present, { earlier, until, epoch = Infinity }: B
   return earlier !== undefined && stamp.hlc > earlier.after && stamp.hlc <= earlier.upTo ? "earlier" : undefined;
 }
 
-/** Writing the old row back would not bring the machine back, so clients would be sent to a dead address. */
+/**
+ * Detects a machine that is now managed elsewhere. Writing its old row back would not bring it back, and would send
+ * clients to a dead address.
+ */
 function elsewhere(
   { hasMoved, isRegistered, owners: { wanted, present } }: RowCase,
   rules: Rules,
@@ -80,7 +103,7 @@ export function isSameRow(a: readonly SqlValue[] | undefined, b: readonly SqlVal
   return a === undefined || b === undefined ? a === b : a.every((value, i) => isSameValue(value, b[i] ?? null));
 }
 
-/** The last stamp of a millisecond. */
+/** Returns the greatest timestamp within the millisecond `wallMs`. */
 export function endOfMs(wallMs: number): Hlc {
   return hlcFromMs(Math.max(0, wallMs) + 1) - 1n;
 }

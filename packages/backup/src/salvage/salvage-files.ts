@@ -1,9 +1,10 @@
 /**
- * The salvage files on an agent's host. Each one is reported until an operator has replayed or dismissed it.
+ * Finds and serves the salvage files on an agent's host, for `patina salvage`. A salvage file holds rows that were
+ * saved when a restore discarded them. The agent reports each file until an operator has replayed or dismissed it.
  *
- *   NODE_DIR/state.abandoned-N.ndjson                   an earlier release gave a database up
- *   NODE_DIR.replaced-by-generation-N/salvage.ndjson    an operator rolled the cluster back
- *   NODE_DIR/salvage.refused-ID.ndjson                  a restore refused that checkpoint
+ *   NODE_DIR/state.abandoned-N.ndjson                   rows of a database that an earlier release abandoned
+ *   NODE_DIR.replaced-by-generation-N/salvage.ndjson    rows that an operator's rollback reverted
+ *   NODE_DIR/salvage.refused-ID.ndjson                  rows of a checkpoint that a restore rejected
  *   FILE.dismissed                                      the size and time of FILE when it was dismissed
  */
 import { createHash } from "node:crypto";
@@ -15,7 +16,7 @@ import { AppError, messageOf } from "@patina/base";
 import { writeDurably } from "@patina/system";
 
 interface Found extends Omit<SalvageFile, "id"> {
-  /** Changes when the file is written again. */
+  /** The file's size and modification time, which change if it is rewritten. */
   readonly version: string;
 }
 
@@ -26,7 +27,7 @@ export class SalvageFiles implements SalvagePort {
   readonly #nodeDir: string;
   readonly #cluster: string;
   readonly #onDismissed: () => void;
-  /** By path. */
+  /** Caches each file's id by its path, because computing an id reads the whole file. */
   readonly #ids = new Map<string, { readonly version: string; readonly id: string }>();
 
   constructor(nodeDir: string, cluster: string, onDismissed: () => void) {
@@ -35,14 +36,20 @@ export class SalvageFiles implements SalvagePort {
     this.#onDismissed = onDismissed;
   }
 
-  /** Acknowledged writes may be missing, and nobody has asked for that. */
+  /**
+   * The problem to report for files that do not come from a rollback. They may hold acknowledged writes that nobody
+   * meant to lose.
+   */
   get fault(): string | undefined {
     const paths = this.#waiting().flatMap(({ path, rollback }) => (rollback === null ? [path] : []));
     if (paths.length === 0) return undefined;
     return `rows that the cluster may be missing were saved in ${paths.join(", ")}: ${this.#remedy("")}`;
   }
 
-  /** The operator has asked for these rows to go, but may want some of them back. */
+  /**
+   * The reminder for files from a rollback. The operator reverted these rows on purpose, but may want some of them
+   * back.
+   */
   get reminder(): string | undefined {
     const all = [...new Set(this.#waiting().flatMap(({ rollback }) => rollback ?? []))].sort((a, b) => a - b);
     if (all.length === 0) return undefined;
@@ -92,7 +99,7 @@ export class SalvageFiles implements SalvagePort {
     return files;
   }
 
-  /** Runs every second, so it reads no salvage file. */
+  /** Lists the files that have not been dismissed. It runs every second, so it does not read their content. */
   #waiting(): Found[] {
     const [home, prefix] = [dirname(this.#nodeDir), basename(this.#nodeDir) + REPLACED];
     const replaced = (unlessUnreadable(() => readdirSync(home)) ?? []).filter((name) => name.startsWith(prefix));
@@ -105,7 +112,10 @@ export class SalvageFiles implements SalvagePort {
   }
 }
 
-/** A file that was already waiting before a rollback moves with its directory, and stays a fault. */
+/**
+ * Lists the pending files in one directory. Only `salvage.ndjson` belongs to the rollback to `generation`. Other files
+ * were already there when the directory was moved aside, and still count as a problem.
+ */
 function waitingIn(dir: string, generation: number | null): Found[] {
   const names = (unlessUnreadable(() => readdirSync(dir)) ?? []).filter((name) => SALVAGE_FILE.test(name));
   return names.flatMap((name) => {
@@ -126,7 +136,7 @@ function unlessUnreadable<T>(read: () => T): T | undefined {
   }
 }
 
-/** Throws `store-failed`. */
+/** Returns a file's id, which is the SHA-256 of its content. Throws `store-failed` if the file cannot be read. */
 export async function salvageId(path: string): Promise<string> {
   const hash = createHash("sha256");
   try {

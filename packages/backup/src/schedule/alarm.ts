@@ -1,6 +1,7 @@
 /**
- * Rings in the seconds that a cron expression names, however the wall clock jumps. node-cron only matches the expression here: its
- * own timer visits every second that a jump skipped, and sleeps for as long as the clock was set back.
+ * The timer behind the `checkpoint.schedule` setting. It calls `ring` in each second that matches a cron expression,
+ * and keeps working when the wall clock jumps. node-cron is used only to match the expression. Its own timer would
+ * visit every second that a forward jump skipped, and would sleep for as long as the clock was set back.
  */
 import { everySeconds, systemNow } from "@patina/system";
 import { createTask } from "node-cron";

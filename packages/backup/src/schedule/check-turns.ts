@@ -1,4 +1,8 @@
-/** Tells a member when the check of the backup is its turn. No claim is needed: members agree on the turn, and a second check only costs requests. */
+/**
+ * Every five minutes, one member of a cluster checks that the backup can be restored. This class tells a member when it
+ * is its turn. All members compute the same order, so they need no coordination. If two members disagree and both
+ * check, that costs only a few extra requests.
+ */
 import { turnOf } from "@patina/checkpoint";
 
 const CHECK_EVERY_MS = 5 * 60_000;
@@ -14,7 +18,7 @@ export class CheckTurns {
     [this.#cluster, this.#self, this.#others] = [cluster, self, others];
   }
 
-  /** True once in each period that is this member's. `nowMs` is the store's time. */
+  /** Returns true on the first call in each period in which this member has the turn. `nowMs` is the store's time. */
   take(nowMs: number): boolean {
     const period = Math.floor(nowMs / CHECK_EVERY_MS);
     if (period === this.#period) return false;

@@ -1,6 +1,7 @@
 /**
- * Verifies the newest base by a test restore, and deletes checkpoints that retention releases. One member does each of them per
- * period; a member does not verify its own base unless it is alone. `upkeep.ts` acts on a test restore that fails.
+ * Schedules the backup's two daily jobs: a test restore ("drill") of the newest base (full checkpoint), and the pruning
+ * of expired checkpoints. One member does each job per period, after claiming it in the object store. A member does not
+ * test a base that it took itself, unless it is alone. If a test restore fails, `upkeep.ts` repairs the backup.
  */
 import {
   claimPeriod,
@@ -23,21 +24,22 @@ export interface MaintenanceOptions {
   readonly self: string;
   /** The other live members. */
   readonly others: () => readonly string[];
+  /** Returns the members' announcements of their newest checkpoints. */
   readonly notes: () => readonly CheckpointNote[];
-  /** Undefined to delete nothing. */
+  /** The retention policy, or undefined to delete nothing. */
   readonly retention: RetentionName | undefined;
   readonly drill: (id: string) => Promise<Proof>;
   /** The node that took a checkpoint, from its manifest. */
   readonly takerOf: (id: string) => Promise<string>;
   readonly onPruned: (report: PruneReport) => void;
-  /** The next period tries again. */
+  /** Called when a job fails. The job is retried in the next period. */
   readonly onFailed: (work: "drill" | "prune", error: unknown) => void;
 }
 
 const DAY_MS = 86_400_000;
 /** A new base is verified within an hour, and a failed drill is retried an hour later. */
 const DRILL_EVERY_MS = 3_600_000;
-/** Longer than a drill or a prune takes. */
+/** A claim expires after this time, which is longer than a test restore or pruning takes. */
 const CLAIM_TTL_MS = 60 * 60_000;
 const HOLD_OFF_MS = 15 * 60_000;
 
@@ -50,9 +52,9 @@ interface Turn {
 
 export class CheckpointMaintenance {
   readonly #options: MaintenanceOptions;
-  /** The last period that some member claimed, to save further requests. */
+  /** For each job, the last period that is known to be claimed, so that the store is not asked again. */
   readonly #settled = new Map<Work, number>();
-  /** When to retry a claim that the object store did not answer. A short outage must not cost a whole day. */
+  /** When to retry a claim whose request failed. Giving up on the period would let a short outage cost a whole day. */
   readonly #heldOffUntilMs = new Map<Work, number>();
 
   constructor(options: MaintenanceOptions) {
@@ -88,7 +90,7 @@ export class CheckpointMaintenance {
     if (this.#settled.get("drill") === turn.period) return;
     const isOurs = (await this.#takerOf(base, turn.period)) === self;
     if ((isOurs && others().length > 0) || !(await this.#isMine(turn))) return;
-    // The notes name the newest checkpoint without a list of all.
+    // Prefer the announced id, because resolving `latest` has to list all checkpoints.
     await drill(notedIn(notes(), cluster.generation, turn.nowMs).newest ?? "latest");
   }
 
@@ -122,7 +124,7 @@ export class CheckpointMaintenance {
   async #isMine({ work, period, nowMs }: Turn): Promise<boolean> {
     const { objects, cluster, self, others } = this.#options;
     if (this.#settled.get(work) === period) return false;
-    // The first two members in turn suffice.
+    // Only the first two members in the order try to claim the job. The second covers for the first.
     if (turnOf(self, [self, ...others()], cluster.name, { work, period }) > 1) return false;
     if (nowMs < (this.#heldOffUntilMs.get(work) ?? 0)) return false;
     this.#heldOffUntilMs.set(work, nowMs + HOLD_OFF_MS);

@@ -1,4 +1,8 @@
-/** What the members' notes say about the checkpoints of their generation. */
+/**
+ * Finds the newest checkpoints without asking the object store. A member that takes or verifies a checkpoint announces
+ * it in a replicated table, whose rows are called notes. This file picks out the announcements for the cluster's
+ * current generation (the period since its last restore).
+ */
 import { isFutureDated, partsOfId } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/database";
 
@@ -6,6 +10,7 @@ export interface Noted {
   /** The ids of the newest checkpoint and the newest base. */
   readonly newest: string | undefined;
   readonly base: string | undefined;
+  /** The announcement of the last successful test restore. */
   readonly verified: CheckpointNote | undefined;
 }
 
@@ -23,7 +28,7 @@ export function notedIn(notes: readonly CheckpointNote[], generation: number, no
   };
 }
 
-/** When the newest of these checkpoints was taken; 0 without any. */
+/** Returns when the newest announced checkpoint was taken, or 0 if there is none. */
 export function newestNotedMs(notes: readonly CheckpointNote[], generation: number, nowMs: number): number {
   return partsOfId(notedIn(notes, generation, nowMs).newest ?? "")?.takenAtMs ?? 0;
 }

@@ -1,19 +1,20 @@
 /**
- * Starts checkpoint work on one clock, in two queues. Deltas are short and bound how much data a loss costs, so they never wait for
- * long work: bases, test restores and pruning.
+ * Runs an agent's backup work on each tick of its checkpoint schedule, in two independent queues. One takes deltas,
+ * which are quick, and whose frequency determines how much data a disaster can lose. The other does the slow work (full
+ * checkpoints, test restores and pruning), so that it never delays a delta.
  */
 import pLimit, { type LimitFunction } from "p-limit";
 import { startAlarm } from "./alarm.js";
 
 export interface SchedulerOptions {
-  /** True while this copy is as complete as any other. Until then other members do the work. */
+  /** Whether this agent's replica has caught up and is complete. While it is not, the other members do the work. */
   readonly isReady: () => boolean;
   /** Called at every tick, even while both queues are busy. */
   readonly onTick: () => void;
   readonly takeDelta: () => Promise<void>;
-  /** Done one after the other. */
+  /** The slow jobs, which run one after the other. */
   readonly longWork: readonly (() => Promise<void>)[];
-  /** The next tick tries again. */
+  /** Called when a job fails. The next tick runs the job again. */
   readonly onFailed: (error: unknown) => void;
 }
 
@@ -43,7 +44,7 @@ export class CheckpointScheduler {
     await this.#stopAlarm();
   }
 
-  /** A busy queue takes nothing more: the next tick offers the work again. */
+  /** Runs the jobs unless the queue is still busy. Skipping them is safe, because the next tick offers them again. */
   async #start(queue: LimitFunction, work: readonly (() => Promise<void>)[]): Promise<void> {
     if (queue.activeCount + queue.pendingCount > 0) return;
     await queue(async () => {

@@ -1,6 +1,9 @@
 /**
- * Keeps the backup restorable. Every five minutes one member looks at the newest checkpoint as a new host would, and keeps the cluster's
- * records. A member that meets damage, there or in a test restore, takes a new base, and has a fault until that base is verified.
+ * The five-minute check, which keeps the backup restorable. One member at a time opens the object store as a new host
+ * would, checks the newest checkpoint, and maintains the cluster's small metadata records.
+ *
+ * A member that finds damage, in this check or in a test restore ("drill"), takes a new base (a full checkpoint). It
+ * reports a problem until a test restore has verified that base.
  */
 import { asAppError } from "@patina/base";
 import {
@@ -26,45 +29,57 @@ import { type Noted, notedIn } from "./noted.js";
 
 export interface UpkeepOptions {
   readonly objects: ObjectStore;
-  /** Opens the store anew, since a running agent holds a key that a new host has to find there. */
+  /**
+   * Opens the store from scratch. The agent's usual handle has the store's key cached, so it would not notice that a
+   * new host cannot get the key.
+   */
   readonly openAfresh: () => Promise<ObjectStore>;
   readonly cluster: { readonly name: string; readonly generation: number };
   readonly self: string;
   /** The other live members. */
   readonly others: () => readonly string[];
+  /** Returns the members' announcements of their newest checkpoints. */
   readonly notes: () => readonly CheckpointNote[];
   /** The nodes that are revoked. */
   readonly revoked: () => readonly string[];
-  /** False at a host that is shut out, and with another fleet's store. */
+  /** False if this host was revoked, its CA was replaced, or the store belongs to another fleet. */
   readonly isEntitled: () => boolean;
   /** The damage that made this agent copy from a member at its start. */
   readonly damageAtStart?: string | undefined;
   readonly drill: (id: string) => Promise<Proof>;
-  /** Takes a base, and tells all members. */
+  /** Takes a base, and announces it to all members. */
   readonly takeBase: () => Promise<unknown>;
-  /** Records were missing or are damaged. */
+  /** Called if metadata records were missing or damaged. */
   readonly onRecords: (kept: KeptRecords) => void;
   readonly onFailed: (work: "take" | "drill" | "check", error: unknown) => void;
 }
 
-/** Reading so small an object costs no more than asking for its size, and most deltas are that small. */
+/**
+ * The check reads objects up to this size, which includes most deltas. That costs no more than asking for their size.
+ */
 const READ_UP_TO_BYTES = 16 * 1024;
-/** While a fault lasts, the pause between two checks doubles from the first value to the second. */
+/** While there is a problem, the pause between checks doubles from `min` to `max`. */
 const CHECK_AGAIN_MS = { min: 5000, max: 60_000 } as const;
-/** The same for bases and test restores, which move the whole database. */
+/** The backoff for bases and test restores is longer, because they transfer the whole database. */
 const WORK_AGAIN_MS = { min: 10_000, max: 3_600_000 } as const;
-/** Deltas follow a new base within this time. Damage that is found until then may be that of the base before. */
+/**
+ * Deltas start to build on a new base within this time. Damage that is found earlier may still belong to the previous
+ * base.
+ */
 const FOLLOWED_WITHIN_MS = 60_000;
-/** Another member replaces a verified base if the first has not done so in this time. */
+/** If the member that claimed a repair has not taken a new base within this time, another member may do so. */
 const CLAIM_TTL_MS = 10 * 60_000;
-/** An object store that damages everything must not be filled with bases. So a replacement that fails its test is replaced this late. */
+/**
+ * If a replacement base fails its test too, the next one waits this long. Otherwise agents would fill a store that
+ * damages everything with bases.
+ */
 const UNVERIFIED_CLAIM_TTL_MS = 6 * 3_600_000;
 
 interface Damage {
   readonly reason: string;
   /** The newest base when the damage was found. */
   readonly base: string | undefined;
-  /** This member has the claim to replace it. */
+  /** Whether this member holds the claim to take the replacement base. */
   isMine?: boolean;
   /** When this member first saw a newer base. */
   replacedAtMs?: number;
@@ -77,7 +92,10 @@ export class Upkeep {
   readonly #turns: CheckTurns;
   #damage: Damage | undefined;
   #damageAtStart: string | undefined;
-  /** With the note of the last test restore that had passed by then. */
+  /**
+   * The last failed test restore, with the value of `#lastVerification` at that time. It is obsolete once that value
+   * changes.
+   */
   #failedDrill: { readonly reason: string; readonly verified: string } | undefined;
   #failedCheck: string | undefined;
 
@@ -87,7 +105,7 @@ export class Upkeep {
     this.#damageAtStart = options.damageAtStart;
   }
 
-  /** The fault in words; undefined without one. */
+  /** The message for `patina status`, or undefined if all is well. */
   get fault(): string | undefined {
     const damage = this.#damage?.reason;
     if (damage !== undefined)
@@ -98,7 +116,10 @@ export class Upkeep {
     return `a test restore has failed, and none has passed since: ${this.#failedDrill.reason}. Repeat it with \`patina checkpoint verify --drill --region ${this.#options.cluster.name}\``;
   }
 
-  /** Every test restore of this agent goes through here, also a requested one. */
+  /**
+   * Runs a test restore, and remembers a failure. All of this agent's test restores go through here, including
+   * requested ones.
+   */
   async drill(id: string): Promise<Proof> {
     try {
       const proof = await this.#options.drill(id);
@@ -111,7 +132,7 @@ export class Upkeep {
     }
   }
 
-  /** Never throws. */
+  /** Runs the check if it is this member's turn, or if a known problem is due for another attempt. Never throws. */
   async doWhatIsDue(clock: Pick<StoreClock, "estimateMs">): Promise<void> {
     const { cluster, notes, isEntitled, onFailed } = this.#options;
     const nowMs = clock.estimateMs();
@@ -130,6 +151,7 @@ export class Upkeep {
     this.#workAgain.reset();
   }
 
+  /** A text that changes whenever any member announces a successful test restore. */
   get #verified(): string {
     return JSON.stringify(this.#options.notes().filter(({ level }) => level === "verified"));
   }
@@ -144,23 +166,26 @@ export class Upkeep {
     this.#damageAtStart = undefined;
     const { objects, cluster, revoked, onRecords } = this.#options;
     if (await this.#isWhole(noted(), nowMs)) await this.#testRestore(noted(), nowMs);
-    if ((await this.#replace(noted(), nowMs)) && (await this.#isWhole(noted(), nowMs)))
-      await this.#testRestore(noted(), nowMs);
+    const isReplaced = await this.#replace(noted(), nowMs);
+    if (isReplaced && (await this.#isWhole(noted(), nowMs))) await this.#testRestore(noted(), nowMs);
     const kept = await keepRecords(objects, cluster.name, revoked());
     if (kept.putBack.length + kept.damaged.length > 0) onRecords(kept);
   }
 
-  /** Notes any damage that a new host would meet, or that a waiting one has met. */
+  /**
+   * Returns whether the newest checkpoint looks intact. Otherwise it records the damage, which it found itself or which
+   * a waiting agent has reported.
+   */
   async #isWhole({ newest = "", base }: Noted, nowMs: number): Promise<boolean> {
     const { objects, cluster } = this.#options;
     const damage = await this.#damageIn(newest).catch(async (thrown: unknown) => {
       if (isOutage(thrown)) throw thrown;
-      // A write makes this agent record the store's key again.
+      // The store may have lost its key record. Any write makes this agent put the record back, so write and retry.
       await objects.putIfAbsent(probeKey(cluster.name, "upkeep"), Buffer.from('{"fmt":1}'));
       return this.#damageIn(newest);
     });
     const waiting = await readWaiting(objects, cluster.name, { generation: cluster.generation, nowMs });
-    // An agent learns of a new base only at its next try, and repeats its note until then.
+    // Ignore a report from before the newest base. A waiting agent keeps repeating it until its next restore attempt.
     const isUnanswered = waiting !== undefined && waiting.triedAtMs > (partsOfId(base ?? "")?.takenAtMs ?? 0);
     const reason = damage ?? (isUnanswered ? waiting.reason : undefined);
     if (reason !== undefined) this.#recordDamage(reason, base, nowMs);
@@ -178,18 +203,25 @@ export class Upkeep {
 
   #recordDamage(reason: string, base: string | undefined, nowMs: number): void {
     const known = this.#damage;
-    if (known !== undefined && known.base === base) return;
-    if (known !== undefined && nowMs - (known.replacedAtMs ??= nowMs) < FOLLOWED_WITHIN_MS) return;
+    if (known !== undefined) {
+      if (known.base === base) return;
+      known.replacedAtMs ??= nowMs;
+      if (nowMs - known.replacedAtMs < FOLLOWED_WITHIN_MS) return;
+    }
     this.#damage = { reason, base };
   }
 
-  /** Runs a test restore if one has failed, if a replacement is not verified yet, or if the newest proof is lost. */
+  /**
+   * Runs a test restore if the last one failed, if a replacement base is not verified yet, or if the store has lost the
+   * record of the last success.
+   */
   async #testRestore({ newest = "", base, verified }: Noted, nowMs: number): Promise<void> {
     const { objects, cluster } = this.#options;
     if (this.#damage !== undefined && this.#damage.base === base) return;
     if (this.#damage !== undefined && this.#damage.replacedAtMs === undefined) {
       this.#damage.replacedAtMs = nowMs;
-      this.#workAgain.reset(); // An operator may have taken the base that this member could not.
+      // Test it at once. An operator may have taken this base while our own attempts were backing off.
+      this.#workAgain.reset();
     }
     const isVerified = base !== undefined && verified?.manifest === base;
     const isProven = isVerified && (await readProofs(objects, cluster.name, base)).size > 0;
@@ -203,14 +235,14 @@ export class Upkeep {
     } catch (thrown) {
       this.#options.onFailed("drill", thrown);
       if (isDamage(thrown)) this.#recordDamage(thrown.message, base, nowMs);
-      // A lack of space is found before any data moves, so each check may try again.
+      // A full disk is detected before anything is downloaded, so retrying is cheap and needs no backoff.
       if (asAppError(thrown).code === "disk-full") return;
-      // Damage that is new gets its base at once.
+      // Do not back off if the current base has just proved to be damaged, so that it is replaced immediately.
       if (this.#damage === undefined || this.#damage.base !== base) this.#workAgain.holdOff(nowMs);
     }
   }
 
-  /** Whether this member has taken a base in place of a damaged one. */
+  /** Takes a new base if the current one is damaged and this member wins the claim. Returns whether it did. */
   async #replace({ base, verified }: Noted, nowMs: number): Promise<boolean> {
     const { objects, cluster, self: by, takeBase, onFailed } = this.#options;
     const damage = this.#damage;
@@ -218,7 +250,7 @@ export class Upkeep {
     const isReplacement = (claimedAtMs: number): boolean => (partsOfId(base ?? "")?.takenAtMs ?? 0) >= claimedAtMs;
     const ttlMs = (claimedAtMs: number): number =>
       verified?.manifest !== base && isReplacement(claimedAtMs) ? UNVERIFIED_CLAIM_TTL_MS : CLAIM_TTL_MS;
-    // Each test restore that passes permits one more replacement.
+    // The claim's period is the time of the last successful test restore, so each success permits one more replacement.
     const claim = { work: "repair", period: verified?.atMs ?? 0, generation: cluster.generation, by, ttlMs } as const;
     damage.isMine ||= await claimPeriod(objects, cluster.name, claim);
     if (!damage.isMine) return false;
@@ -241,7 +273,7 @@ class Backoff {
     this.#limits = limits;
   }
 
-  /** A clock that was set back ends the pause. */
+  /** Whether the pause is over. It also ends if the clock has been set back. */
   isOver(nowMs: number): boolean {
     return this.#last === undefined || nowMs < this.#last.atMs || nowMs >= this.#last.atMs + this.#last.pauseMs;
   }

@@ -1,6 +1,9 @@
 /**
- * The checkpoint store that one agent uses, with its key, and the agent's steps in a move. Only an operator's request names another store.
- * The agent also wants the mark in its own store, so that it never leaves while restores there still count.
+ * Holds the object store and key that an agent currently uses, and performs the agent's steps of `patina fleet
+ * move-store`. The steps are to check access to the new store, to pause writes to the old one, and to switch.
+ *
+ * The new URL is only ever taken from an operator's request. The agent also insists that its old store is marked as
+ * moved, because it would otherwise miss a restore that is started there.
  */
 import type { CheckpointStorePort } from "@patina/api";
 import { AppError, asAppError } from "@patina/base";
@@ -32,12 +35,12 @@ export class AgentStore implements CheckpointStorePort {
   readonly objects: CheckpointStore;
   readonly watch: StoreWatch;
   readonly createOnly: CreateOnlyWatch;
-  /** Changes with a move, so read it for each use. */
+  /** A move updates this object in place, so read its fields for each use. */
   readonly location: { store: string; keyFile: string | undefined };
   readonly #switching: SwitchingStore;
   readonly #config: Config;
   readonly #log: Logger;
-  /** Looks at the note run in turn, so that a slow one cannot switch back. */
+  /** Serialises the calls of `#reopen`, so that a slow call cannot switch back to the old store. */
   #following: Promise<void> = Promise.resolve();
 
   private constructor(config: Config, location: StoreLocation, first: CheckpointStore, log: Logger) {
@@ -49,7 +52,7 @@ export class AgentStore implements CheckpointStorePort {
     this.createOnly = new CreateOnlyWatch(this.objects, log);
   }
 
-  /** Makes no request. */
+  /** Opens the store without sending any request. */
   static async open(config: Config, log: Logger): Promise<AgentStore> {
     await dropSettledNote(config).catch((err: unknown) =>
       log.warn({ err }, "cannot delete the note of a store's move"),
@@ -60,7 +63,7 @@ export class AgentStore implements CheckpointStorePort {
     return opened;
   }
 
-  /** Begins the regular looks at the store. `others`: the node ids of the other running members. */
+  /** Starts the periodic checks of the store. `others` returns the node ids of the other running members. */
   start(self: string, others: () => readonly string[]): void {
     this.watch.start(() => 1 + others().length);
     this.createOnly.start({ self, others });
@@ -71,7 +74,10 @@ export class AgentStore implements CheckpointStorePort {
     this.createOnly.close();
   }
 
-  /** Set while only the note of a move leads to the store. The note is lost with the disk. */
+  /**
+   * A warning while the configuration still names the old store. The agent then knows the new store only from a local
+   * file, which would be lost with its disk.
+   */
   get outdatedSetting(): string | undefined {
     const { store } = this.#config.checkpoint;
     if (store === this.location.store) return undefined;
@@ -83,7 +89,10 @@ export class AgentStore implements CheckpointStorePort {
     return ignoredProxy(this.location.store);
   }
 
-  /** The ids in the key file that this agent and its processes use from now on. None without a readable one. */
+  /**
+   * Returns the ids of the keys in the key file that this agent now uses, or an empty list if there is no readable
+   * file.
+   */
   async keyIds(): Promise<string[]> {
     await this.#follow().catch((err: unknown) => this.#log.warn({ err }, "cannot open the store of a move"));
     const { keyFile } = this.location;
@@ -91,7 +100,7 @@ export class AgentStore implements CheckpointStorePort {
     return ring?.keys.map(({ id }) => id) ?? [];
   }
 
-  /** Each step can be repeated. */
+  /** Performs one step of a move. Each step is safe to repeat. */
   async stepMove({ step, store, key }: Step): Promise<{ probe?: string }> {
     const ring = readRequest(store, key);
     if (ring === undefined && this.location.keyFile !== undefined) {
@@ -104,7 +113,7 @@ export class AgentStore implements CheckpointStorePort {
     return {};
   }
 
-  /** Writes only into a store that a move has prepared. */
+  /** Tests write access to the new store. It writes only if a move has prepared that store. */
   async #probe(store: string, ring: KeyRing | undefined): Promise<string> {
     if ((await arrivalAt(openObjectStore(store, IMPATIENT))).state === "none") {
       throw new AppError("store-differs", `no move has begun in ${store}, as this host sees it`, {
@@ -114,7 +123,10 @@ export class AgentStore implements CheckpointStorePort {
     return writeProbe(await openStore({ store, ring }, { patience: "short" }), this.#config.cluster.name);
   }
 
-  /** Once the mark was seen, the store refuses each further request. */
+  /**
+   * Makes the store handle notice the move marker, after which it rejects every request, and waits for writes in
+   * progress.
+   */
   async #pause(): Promise<void> {
     const refusal = await this.objects.keepKey().then(() => this.#unmarked(), asAppError);
     if (refusal.code !== "object-store-moved") throw refusal;
@@ -139,7 +151,10 @@ export class AgentStore implements CheckpointStorePort {
     return this.#following;
   }
 
-  /** Also finds a key file that was delivered after the move. */
+  /**
+   * Reopens the store if its URL or key file has changed. This also picks up a key file that was delivered after the
+   * move.
+   */
   async #reopen(): Promise<void> {
     const wanted = await storeLocationOf(this.#config);
     if (wanted.store === this.location.store && wanted.keyFile === this.location.keyFile) return;
@@ -154,7 +169,10 @@ export class AgentStore implements CheckpointStorePort {
   }
 }
 
-/** Returns the key. A wrong URL or key is the caller's fault here, and not one of the agent's configuration or store. */
+/**
+ * Validates a request's URL, and parses its key. Errors become `bad-request`, because the caller is at fault rather
+ * than the agent's configuration.
+ */
 function readRequest(store: string, key: string | undefined): KeyRing | undefined {
   try {
     openObjectStore(store, IMPATIENT);

@@ -1,12 +1,14 @@
 /**
- * Notices a bucket that stops respecting If-None-Match while the agent runs, as Ceph's does once it has versioning. Writes go on
- * succeeding then, so only a test shows it. The members of a cluster take turns, and a large cluster costs no more than a small one.
+ * Patina relies on the If-None-Match header to keep S3 from overwriting objects. This watch detects a bucket that stops
+ * respecting the header while the agent runs, as Ceph does once versioning is enabled. Writes still succeed in that
+ * case, so only an explicit test reveals it. The members take turns at the test, so a large cluster sends no more
+ * requests than a small one.
  */
 import type { CheckpointStore } from "@patina/checkpoint";
 import { everySecondsAlone, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 
-/** One member of each cluster tests the store in this time. */
+/** In each period of this length, one member of each cluster tests the store. */
 export const CREATE_ONLY_TEST_EVERY_MS = 60_000;
 
 interface Members {
@@ -30,20 +32,23 @@ export class CreateOnlyWatch {
     this.#stop = everySecondsAlone(1, async () => this.doWhatIsDue(members, systemNow().wallMs));
   }
 
-  /** The first test takes the place of the one that the agent's first write would make. Does not throw. */
+  /**
+   * Runs the test if it is this member's turn, and never throws. The first call always tests, which saves the agent's
+   * first write from doing so.
+   */
   async doWhatIsDue({ self, others }: Members, nowMs: number): Promise<void> {
     const [last, period] = [this.#period, Math.floor(nowMs / CREATE_ONLY_TEST_EVERY_MS)];
     if (period === last) return;
     this.#period = period;
     const members = [self, ...others()].toSorted();
     if (last !== undefined && members[period % members.length] !== self) return;
-    // An outage or a refusal has findings of its own.
+    // Failed requests are only logged here, because other checks report outages and denied access.
     await this.#objects.createOnly
       ?.run()
       .catch((err: unknown) => this.#log.debug({ err }, "cannot test whether the store respects If-None-Match"));
   }
 
-  /** The fault in words, which are the same at all agents; undefined without one. */
+  /** The message for `patina status`, or undefined if all is well. All agents produce the same text. */
   get fault(): string | undefined {
     const fault = this.#objects.createOnly?.fault;
     if (fault === undefined) return undefined;

@@ -1,4 +1,7 @@
-/** Opens a store of checkpoints. Every command, agent and worker process does so here, so all refuse a store that its fleet has left. */
+/**
+ * Opens a checkpoint store with this host's clock and suitable timeouts. All commands, agents and child processes open
+ * their store through this file, so all of them reject a store that the fleet has moved away from.
+ */
 import {
   type CheckpointStore,
   type KeyRing,
@@ -11,17 +14,22 @@ import { newBytes, systemNow } from "@patina/system";
 
 /** How long requests wait for a store that is down. */
 export const S3_LIMITS = {
-  /** Bases and restores have much to lose. */
+  /**
+   * Waits out a short outage. Full checkpoints and restores use this, because a failure would waste a long transfer.
+   */
   long: {},
-  /** Callers of the API want an answer, and the next delta is seconds away. */
+  /**
+   * Retries only a few times. This suits API requests, whose caller is waiting, and deltas, since the next one follows
+   * in seconds.
+   */
   short: { outageMs: 0 },
-  /** The state of a fleet is wanted at once. */
+  /** Makes one quick attempt, for reports of a fleet's status. */
   none: { connectMs: 2000, idleMs: 3000, attemptMs: 10_000, attempts: 1, outageMs: 0 },
 } as const;
 
 export type Patience = keyof typeof S3_LIMITS;
 
-/** A store with its key, which is in a file or was read already. */
+/** A store's URL and its key, which is given either as a file or as that file's parsed content (`ring`). */
 interface KeyedStore {
   readonly store: string;
   readonly keyFile?: string | undefined;
@@ -30,17 +38,23 @@ interface KeyedStore {
 
 interface Opening {
   readonly patience?: Patience;
-  /** Only a move and `--source` need a store that is marked as moved. */
+  /** Accepts a store that is marked as moved. Only a move itself and `--source` need this. */
   readonly mayBeFormer?: boolean;
-  /** An agent serves with a key file that cannot be read: each request fails until it is corrected. */
+  /**
+   * Opens the store even if the key file is unreadable, so that an agent can still serve. Store requests fail until the
+   * file is fixed.
+   */
   readonly readsKeyLater?: boolean;
-  /** Agents go on with a store that has stopped respecting If-None-Match, and report it. Commands refuse to write there. */
+  /**
+   * Agents keep writing to a store that has stopped respecting If-None-Match, and report it. Commands refuse to write
+   * there.
+   */
   readonly isForAgent?: boolean;
-  /** A write has found that the record of the store's key is gone or changed. */
+  /** Called when a write finds that the record of the store's key is missing or has changed. */
   readonly onKeyChanged?: () => void;
 }
 
-/** Makes no request. */
+/** Sends no request, so an unreachable store fails only on first use. */
 export async function openStore(
   { store, keyFile, ring }: KeyedStore,
   { patience = "long", mayBeFormer = false, ...rest }: Opening = {},
@@ -57,7 +71,7 @@ export async function openStore(
   });
 }
 
-/** For a store that the operator names to be read. It may be one that its fleet has left, and `say` then gets a warning. */
+/** Opens a store that the operator has named as a source of data. If it is marked as moved, `say` gets a warning. */
 export async function openSource(source: KeyedStore, say: (message: string) => void): Promise<CheckpointStore> {
   const records = openObjectStore(source.store);
   const mark = await markOf(records);

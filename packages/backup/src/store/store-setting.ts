@@ -1,11 +1,13 @@
 /**
- * Which store and key a host uses. That is its configuration, unless a move has switched the agent since: an agent may not write its
- * configuration, so it keeps a note beside its data directory, where a restore leaves it alone.
+ * Determines which object store and key file a host uses. Normally the configuration says so, but `patina fleet
+ * move-store` can switch a running agent to another store. An agent may not write its configuration, so it records the
+ * move in a note beside its data directory, where a restore does not touch it:
  *
  *     <node_dir>.store.json               the new store, the name of its key file, and the stores that it replaces
  *     <node_dir>.checkpoint-<id>.json     that key file
  *
- * A lost or damaged note is safe: the configuration then leads to the former store, whose mark refuses the agent.
+ * Losing the note is safe. The configuration then leads to the old store, which is marked as moved, so the agent
+ * refuses to use it.
  */
 import { readFile } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
@@ -22,7 +24,7 @@ import { removeDurably, writeSecret } from "@patina/system";
 import { z } from "zod";
 import type { CheckpointConfig } from "../config.js";
 
-/** Earlier stores are forgotten. Their marks still refuse the agent. */
+/** The most old stores that a note lists. Forgetting one is safe, because it is still marked as moved. */
 const REPLACED_MAX = 16;
 
 const noteSchema = z.object({
@@ -38,25 +40,30 @@ export interface StoreLocation {
   readonly keyFile: string | undefined;
 }
 
-/** The keys of the configuration that decide it. */
+/** The configuration keys that determine the store's location. */
 export interface StoreConfig {
   readonly node_dir: string;
   readonly checkpoint: CheckpointConfig;
-  /** Host files and signers put key files beside the keyring. */
+  /** Key files that come from a join bundle or a signer are put in the directory of the gossip keyring. */
   readonly gossip?: { readonly keyring?: string | undefined } | undefined;
 }
 
-/** Only reads. */
+/**
+ * Returns the store and key file to use. The note applies only if the configuration names its new store or one that it
+ * replaces.
+ */
 export async function storeLocationOf(config: StoreConfig): Promise<StoreLocation> {
   const { store, key_file: keyFile } = config.checkpoint;
   const note = await readNote(config);
   const isSettled = note !== undefined && isSameStore(note.store, store);
   if (note === undefined || !(isSettled || note.replaces.some((former) => isSameStore(former, store))))
     return { store, keyFile };
-  // The operator may have changed a parameter since the move.
+  // Prefer the configured URL if it names the new store, because the operator may have changed a parameter since the
+  // move.
   const present = isSettled ? store : note.store;
   if (note.key === null) return { store: present, keyFile: isSettled ? keyFile : undefined };
-  // The files that the operator delivers come first, since a rotation changes those.
+  // Prefer a key file that the operator delivered to the note's own copy, because a key rotation updates only the
+  // former.
   const keyring = config.gossip?.keyring;
   for (const path of [keyFile, keyring && join(dirname(keyring), note.key)]) {
     const ring = path === undefined ? undefined : await readKeyRing(path).catch(() => undefined);
@@ -65,7 +72,7 @@ export async function storeLocationOf(config: StoreConfig): Promise<StoreLocatio
   return { store: present, keyFile: beside(config, note.key) };
 }
 
-/** The note is written last, so an interruption changes nothing. */
+/** Records a move. The note is written after the key file, so an interruption has no effect. */
 export async function noteMove(config: StoreConfig, store: string, ring: KeyRing | undefined): Promise<void> {
   const before = await readNote(config);
   const replaces = [...new Set([config.checkpoint.store, before?.store ?? [], before?.replaces ?? []].flat())];
@@ -75,7 +82,7 @@ export async function noteMove(config: StoreConfig, store: string, ring: KeyRing
   writeSecret(beside(config, "store.json"), `${JSON.stringify(note)}\n`);
 }
 
-/** Deletes the note and its key file once the configuration says the same, so that no retired key stays on the disk. */
+/** Deletes the note and its key file once the configuration has caught up, so that no retired key stays on the disk. */
 export async function dropSettledNote(config: StoreConfig): Promise<void> {
   const [note, { keyFile }] = [await readNote(config), await storeLocationOf(config)];
   if (note === undefined || !isSameStore(note.store, config.checkpoint.store)) return;
@@ -83,7 +90,7 @@ export async function dropSettledNote(config: StoreConfig): Promise<void> {
   for (const name of [note.key ?? [], "store.json"].flat()) removeDurably(beside(config, name));
 }
 
-/** The name on a host of a key file that a signer has sent. Throws `config-invalid`. */
+/** Returns the file name under which to save a key file that a signer has sent. Throws `config-invalid`. */
 export function keyFileNameIn(text: string): string {
   return keyFileNameOf(parseKeyRing(text, "the signer's key for checkpoints"));
 }

@@ -1,15 +1,19 @@
-/** Looks at the store as a new process would, now and then, and keeps the records of its key. A write alone would not notice most faults. */
+/**
+ * Periodically checks that a new process could still open the object store, and renews the records of the store's
+ * encryption key. A running agent has that key cached, so its ordinary writes would not reveal most problems, such as a
+ * retired key file or a store that has moved.
+ */
 import { asAppError } from "@patina/base";
 import { type CheckpointStore, isDamage, isWrongStore } from "@patina/checkpoint";
 import { everySecondsAlone, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 
-/** The members of a cluster together look once in this time, so a large one costs no more requests than a small one. */
+/** The whole cluster checks about once in this time, so a large cluster sends no more requests than a small one. */
 const CLUSTER_LOOKS_EVERY_MS = 5 * 60_000;
 const PAUSE_MAX_MS = 6 * 3_600_000;
-/** While a fault lasts, or after a hint of one. */
+/** The pause while there is a problem, or after a sign of one. */
 const DOUBT_PAUSE_MS = 5000;
-/** After another error, such as an outage, which has findings of its own. */
+/** The pause after any other error, such as an outage, which is reported elsewhere. */
 const FAILED_PAUSE_MS = 60_000;
 
 export class StoreWatch {
@@ -26,7 +30,7 @@ export class StoreWatch {
     this.#log = log;
   }
 
-  /** `members`: how many agents of the cluster run. */
+  /** `members` returns the number of running agents in the cluster. */
   start(members: () => number): void {
     this.#stop = everySecondsAlone(1, async () => {
       const pauseMs = Math.min(this.#soonMs, PAUSE_MAX_MS, CLUSTER_LOOKS_EVERY_MS * members());
@@ -34,17 +38,17 @@ export class StoreWatch {
     });
   }
 
-  /** Brings the next look forward. */
+  /** Brings the next check forward. */
   doubt(): void {
     this.#soonMs = DOUBT_PAUSE_MS;
   }
 
-  /** The fault in words; undefined without one. */
+  /** The message for `patina status`, or undefined if all is well. */
   get fault(): string | undefined {
     return this.#fault;
   }
 
-  /** Does not throw. */
+  /** Checks the store now. Never throws. */
   async look(): Promise<void> {
     [this.#lookedMs, this.#soonMs] = [systemNow().wallMs, Infinity];
     const look = ++this.#looks;
@@ -54,7 +58,8 @@ export class StoreWatch {
       if (isRepair === true)
         this.#log.warn({ written, damaged }, "the store had too few intact records of its key, and has got new ones");
     } catch (thrown) {
-      if (look !== this.#looks) return; // The agent may have switched stores meanwhile.
+      // A newer check has started, perhaps of another store, so this result is obsolete.
+      if (look !== this.#looks) return;
       const { message, hint = "" } = asAppError(thrown);
       const isFault = isWrongStore(thrown) || isDamage(thrown);
       if (isFault) this.#fault = `this agent cannot reopen the checkpoint store: ${message}. ${hint}`;

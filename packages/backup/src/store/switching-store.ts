@@ -1,15 +1,21 @@
-/** One handle on whichever store an agent uses at present, so that a move needs no restart. */
+/**
+ * Forwards each request to the object store that an agent currently uses. All backup components share this one handle,
+ * so `patina fleet move-store` can switch them to another store without restarting the agent.
+ */
 import { AppError } from "@patina/base";
 import { type CheckpointStore, CONTENT_NAMED, manifestIdOf, type ObjectStore } from "@patina/checkpoint";
 
 export class SwitchingStore implements CheckpointStore {
   #present: CheckpointStore;
-  /** The store that got the last data. */
+  /** The URL of the store that received the last data chunk. */
   #uploadedTo: string | undefined;
   readonly #writes = new Set<Promise<unknown>>();
   readonly #onMissing: () => void;
 
-  /** `onMissing`: a checkpoint that somebody expects is not there, which is how a move looks to an agent that was cut off. */
+  /**
+   * `onMissing` is called when an expected checkpoint does not exist. For an agent that missed a move, this is the
+   * first sign of it.
+   */
   constructor(first: CheckpointStore, onMissing: () => void) {
     this.#present = first;
     this.#onMissing = onMissing;
@@ -27,7 +33,7 @@ export class SwitchingStore implements CheckpointStore {
     this.#present = next;
   }
 
-  /** Resolves when the writes that have begun have ended. */
+  /** Resolves when all writes that are in progress have finished. */
   async settle(): Promise<void> {
     await Promise.allSettled(this.#writes);
   }
@@ -70,7 +76,10 @@ export class SwitchingStore implements CheckpointStore {
     return this.#present.keepKey();
   }
 
-  /** A move copies only the data that a manifest names. */
+  /**
+   * Rejects a manifest whose chunks went to the previous store. The move has not copied them, because no manifest there
+   * refers to them.
+   */
   #refuseSplitCheckpoint(): void {
     const uploadedTo = this.#uploadedTo ?? this.url;
     this.#uploadedTo = undefined;

@@ -1,4 +1,8 @@
-/** Takes a base: copies the whole database and uploads it, slowly enough that concurrent writes stay fast. */
+/**
+ * Takes a base, which is a full checkpoint. It copies the database to a temporary file (the image), verifies the rows
+ * against the digest, and uploads the file. This runs in a child process, and is throttled so that the agent's writes
+ * stay fast.
+ */
 import { closeSync, fdatasyncSync, openSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
@@ -22,7 +26,8 @@ export interface BaseRequest {
 /** Returns the checkpoint's id. Throws `not-ready` while the database is incomplete, and `store-failed` if it is damaged. */
 export async function takeBase(objects: ObjectStore, request: BaseRequest): Promise<string> {
   const { databasePath, imagePath, taker } = request;
-  // A store that is down now costs no image, and one that has answered is waited for if it goes down later.
+  // Contact the store first. If it is down, no copy is wasted. And once it has responded, later requests wait out an
+  // outage.
   await objects.now();
   const pace = new Pace(databasePath);
   const image = await pacedImage(request, pace);
@@ -48,8 +53,8 @@ export async function takeBase(objects: ObjectStore, request: BaseRequest): Prom
 }
 
 /**
- * Flushes and rests after each slice. Otherwise the kernel would write everything to disk at once, and the agent's own writes
- * would wait behind it.
+ * Copies the database, flushing and pausing after each slice. Otherwise the kernel would write the whole copy to disk
+ * at once, and the agent's own writes would queue behind it.
  */
 async function pacedImage({ databasePath, imagePath, roomBytes }: BaseRequest, pace: Pace): Promise<ImageFacts> {
   const resting = new Int32Array(new SharedArrayBuffer(4));

@@ -1,4 +1,7 @@
-/** Takes a base in a process with low priority, so that none of its gigabytes pass through the agent. */
+/**
+ * The entry point of the low-priority child process that takes one base (a full checkpoint). The process opens the
+ * object store itself, so that gigabytes of data do not pass through the agent.
+ */
 import { answerOnce } from "@patina/system";
 import { openStore } from "../store/open-store.js";
 import { type BaseRequest, takeBase } from "./base.js";

@@ -1,4 +1,7 @@
-/** The thread that reads which rows changed since an earlier state of the database. It handles one request at a time. */
+/**
+ * The agent's handle on the worker thread that reads deltas, which are the rows that have changed since a checkpoint.
+ * Reading them in a thread keeps the agent responsive. The thread handles one request at a time.
+ */
 import type { Delta } from "@patina/database";
 import { RpcWorker } from "@patina/system";
 import type { DeltaRequest } from "./protocol.js";
@@ -10,12 +13,12 @@ export class DeltaThread {
     this.#thread = new RpcWorker(new URL("./delta.worker.js", import.meta.url), { path }, "reading deltas");
   }
 
-  /** Writes the changes beyond `since` (held versions by origin, as text) to the new file `deltaPath`. */
+  /** Writes the changes since a checkpoint to the new file `deltaPath`. `since` is that checkpoint's version vector. */
   async takeDelta(since: Readonly<Record<string, string>>, deltaPath: string): Promise<Delta> {
     return (await this.#thread.ask({ kind: "take-delta", since, deltaPath })) as Delta;
   }
 
-  /** The number of rows beyond `since`, by table. */
+  /** Counts, for each table, the rows that have changed since the version vector `since`. */
   async countBeyond(since: Readonly<Record<string, string>>): Promise<Readonly<Record<string, number>>> {
     return (await this.#thread.ask({ kind: "count-beyond", since })) as Record<string, number>;
   }

@@ -1,4 +1,7 @@
-/** Reads deltas for checkpoints in a thread with low priority. */
+/**
+ * The entry point of the low-priority thread behind `DeltaThread`. It finds the rows of the database that have changed
+ * since a checkpoint, and either writes them to a file as the next delta (an incremental checkpoint) or counts them.
+ */
 import { workerData } from "node:worker_threads";
 import { parseHoldings } from "@patina/base";
 import { countBeyond, takeDelta } from "@patina/database";

@@ -1,7 +1,8 @@
 /**
- * Keeps checkpoints sound while copies differ. If this agent and a peer have the same versions but other rows, one of them is wrong, and
- * nobody knows which. A checkpoint of a wrong copy restores wrong rows, and a delta that one copy adds to a checkpoint of the other cannot
- * be restored at all.
+ * Pauses checkpoints while replicas have diverged, which means that this agent and a peer have the same transactions
+ * but different rows. One of the replicas is then wrong, and nobody knows which. A checkpoint of the wrong replica
+ * would restore wrong rows, and a delta from one replica on top of the other's checkpoint could not be restored at all.
+ * After a divergence, the next checkpoint must be a base (a full checkpoint).
  */
 import type { AgentEvent } from "@patina/replication";
 import { AppError, type NodeId } from "@patina/base";
@@ -11,7 +12,9 @@ import type { StoreClock } from "../store-clock.js";
 
 export class Divergence {
   readonly #nowMs: () => number;
+  /** The peers whose rows currently differ from this agent's. */
   readonly #peers = new Set<NodeId>();
+  /** When a divergence last began or ended, or a merge last changed rows. */
   #lastMs = -Infinity;
 
   /** `nowMs` is the object store's time. */
@@ -25,12 +28,12 @@ export class Divergence {
     const isOver =
       (event.kind === "agreed" && this.#peers.delete(event.peer)) ||
       (isGone && this.#peers.delete(event.member.nodeId));
-    // These merges change rows without a version, so no delta would have the change.
+    // These merges change rows without a new transaction, so no delta would contain the change.
     const isMerged = event.kind === "restituted" || (event.kind === "merge" && event.reason === "differing");
     if (event.kind === "divergence" || isOver || isMerged) this.#lastMs = this.#nowMs();
   }
 
-  /** Throws `divergence` while a live peer has other rows. */
+  /** Throws `divergence` while a live peer has different rows. */
   refuse(): void {
     const [peer] = this.#peers;
     if (peer === undefined) return;
@@ -42,7 +45,7 @@ export class Divergence {
 
   /** Whether a delta may build on a base of this time. After a divergence, the cluster needs a new base. */
   isSound(baseTakenAtMs: number): boolean {
-    // After the clock was set back, no new base would be later than the divergence.
+    // If the clock was set back, move the divergence to the present. Otherwise no new base would count as later.
     if (isFutureDated(this.#lastMs, this.#nowMs())) this.#lastMs = this.#nowMs();
     return baseTakenAtMs > this.#lastMs;
   }

@@ -1,6 +1,10 @@
 /**
- * Takes the checkpoints that are due, when it is this member's turn. No member leads: all of them compute the same order for a
- * period, and each looks again whether the work is done before it begins.
+ * Takes a cluster's checkpoints when they are due and it is this member's turn. A base is a full checkpoint, and `d0`,
+ * `d1` and `d2` are deltas every ten seconds, five minutes and hour.
+ *
+ * There is no leader. All members compute the same order for a period, and each waits for those ahead of it, and then
+ * checks whether the work is still due. For the larger checkpoints, a member also writes a claim to the object store,
+ * so that only one takes them.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import {
@@ -32,22 +36,27 @@ export interface DueCheckpointsOptions {
   readonly config?: ScheduleConfig;
 }
 
-/** Members further back in the order leave a period to those before them. */
+/** A member skips a period if more than this many members are ahead of it. */
 const TURNS_MAX = 3;
 /** A claim expires after this time, since its owner may have died. A base that takes longer may be taken twice, which does no harm. */
 const CLAIM_TTL_MS = 2 * 60_000;
-/** Shorter while a delta has no base to follow, because no new data is covered until then. */
+/** A claim expires sooner while deltas have no usable base, because no new data is backed up until there is one. */
 const NEEDED_CLAIM_TTL_MS = 30_000;
 
 export class DueCheckpoints {
   readonly #options: DueCheckpointsOptions;
   readonly #config: ScheduleConfig;
   readonly #closing = new AbortController();
-  /** The shortest period in which each kind was last attempted: a member tries once per period, whatever the outcome. */
+  /** The `d0` period of the last attempt of each kind. A member tries only once per period, whatever the outcome. */
   readonly #tried = { delta: -1, base: -1 };
-  /** The newest base, by its time, that no delta could follow: another one is needed. */
+  /**
+   * The time of a base on which no delta could be built. As long as that base is the newest, another is needed
+   * urgently.
+   */
   #unusableBaseMs: number | undefined;
-  /** Since when the successor of a base, named by its time, has been due. */
+  /**
+   * Tracks an overdue base. `afterMs` is the time of the newest base, and `sinceMs` is when its successor became due.
+   */
   #awaitedBase: { readonly afterMs: number; readonly sinceMs: number } | undefined;
 
   constructor(options: DueCheckpointsOptions) {
@@ -59,12 +68,13 @@ export class DueCheckpoints {
     this.#closing.abort();
   }
 
-  /** Throws as the object store does. */
+  /** Takes a delta if one is due. Store errors are thrown. */
   async takeDelta(): Promise<void> {
     const due = await this.#dueDelta();
     if (due === undefined || !(await this.#isFirstTry("delta")) || !(await this.#waitForTurn(due))) return;
     if (!isSame(due, await this.#dueDelta()) || this.#closing.signal.aborted) return;
-    // Short deltas cost less than a claim. They also go on while another member takes the longer one, or has died taking it.
+    // A `d0` is cheaper than a claim, so it needs none. If another member has claimed a longer delta, take a `d0`
+    // instead, so that the backup continues even if that member dies.
     const isMine = due.level === "d0" || (await this.#claim(due, CLAIM_TTL_MS));
     const baseMs = this.#newestBaseMs();
     const taken = await this.#options.taking.delta(isMine ? due.level : "d0");
@@ -72,11 +82,11 @@ export class DueCheckpoints {
     if (typeof taken !== "string") await this.#options.onTaken(taken);
   }
 
-  /** Throws as the object store does, and `not-ready` while this copy is incomplete. */
+  /** Takes a base if one is due. Throws store errors, and `not-ready` while this replica is incomplete. */
   async takeBase(): Promise<void> {
     const { taking, onTaken } = this.#options;
     const due = await this.#dueBase();
-    // A base that an operator asked this member for serves as well.
+    // If this member is already taking a base at an operator's request, that base will do.
     if (due === undefined || taking.isTakingBase || !(await this.#isFirstTry("base"))) return;
     const isNeeded = this.#isBaseNeeded;
     if (!isNeeded && !(await this.#waitForTurn(due))) return;
@@ -98,7 +108,8 @@ export class DueCheckpoints {
     const nowMs = await this.#options.clock.nowMs();
     if (this.#awaitedBase?.afterMs !== this.#newestBaseMs())
       this.#awaitedBase = { afterMs: this.#newestBaseMs(), sinceMs: nowMs };
-    // While bases fail, a chain of only the shortest deltas would soon be too long to restore.
+    // While a base is due, only `d0` deltas are taken. If bases keep failing, the longer deltas resume, or the chain
+    // would become too long to restore.
     const isOverdue = nowMs - this.#awaitedBase.sinceMs > this.#config.periodMs.d2;
     return this.#due(isOverdue ? ["d2", "d1", "d0"] : ["d0"]);
   }
@@ -134,7 +145,7 @@ export class DueCheckpoints {
     return true;
   }
 
-  /** Gives the members before this one their time. False when too many are before it. */
+  /** Waits while the members ahead of this one have their turns. Returns false at once if too many are ahead. */
   async #waitForTurn({ level: work, period }: Due): Promise<boolean> {
     const { self, others, store } = this.#options;
     const turn = turnOf(self, [self, ...others()], store.cluster.name, { work, period });

@@ -1,12 +1,19 @@
-/** Builds the description that is stored with a checkpoint: its content, and which node took it when. */
+/**
+ * Collects the facts that go into a checkpoint's manifest: the state of the data, which agent took the checkpoint, and
+ * when. Both full checkpoints and deltas use it.
+ */
 import { parseHoldings } from "@patina/base";
 import type { CheckpointFacts, Level, Manifest } from "@patina/checkpoint";
 import type { ImageFacts } from "@patina/database";
 
+/** The agent that takes a checkpoint. */
 export interface Taker {
   readonly node: string;
+  /** The id under which the agent's database writes. */
   readonly origin: string;
+  /** The fingerprint of the CA that issued the agent's certificate. */
   readonly authority?: string | undefined;
+  /** The agent's release of Patina. */
   readonly version: string;
 }
 
@@ -26,7 +33,7 @@ export function factsOfCheckpoint(
     level,
     parent: parent?.id ?? null,
     generation,
-    // Servers of one object store differ slightly, and a child must not be older than its parent.
+    // A delta must never be dated before its parent, although the clocks of a store's servers can differ slightly.
     takenAtMs: Math.max(parent?.takenAtMs ?? 0, Math.floor(atMs)),
     by: { node, origin, authority },
     app: version,

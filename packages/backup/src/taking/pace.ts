@@ -1,12 +1,15 @@
 /**
- * Slows a copy down. At full disk speed it would delay every other user of the disk, whatever the copying thread's priority.
+ * Throttles the copying and compression of the database for a full checkpoint. At full speed the copy would saturate
+ * the disk and delay the agent's writes, however low the copying thread's priority is.
  */
 import { statSync } from "node:fs";
 import { systemNow } from "@patina/system";
 
-/** Uncompressed bytes: a gigabyte takes ten seconds to copy, and ten to compress. */
+/** The rate limit in uncompressed bytes. A gigabyte takes ten seconds to copy, and another ten to compress. */
 const BYTES_PER_SECOND = 100e6;
-/** The write-ahead log cannot start over during the copy. Once it is this long, the copy runs at full speed. */
+/**
+ * SQLite cannot reset its write-ahead log during the copy. Once the log has grown to this size, the throttling stops.
+ */
 const WAL_PRESSING_BYTES = 64 << 20;
 
 export class Pace {
@@ -14,12 +17,12 @@ export class Pace {
   /** When the current slice began. */
   #fromMs = systemNow().monotonicMs;
 
-  /** `path`: the live database. */
+  /** `path` is the path of the live database. */
   constructor(path: string) {
     this.#walPath = `${path}-wal`;
   }
 
-  /** The rest that is due after a slice of `bytes`. A slice that took too long is not made up for. */
+  /** Returns how long to pause after processing `bytes`. A slow slice earns no credit for later slices. */
   restMs(bytes: number): number {
     const nowMs = systemNow().monotonicMs;
     const dueMs = this.#fromMs + (bytes / BYTES_PER_SECOND) * 1000;

@@ -1,19 +1,27 @@
 /**
- * Finds a base that the deltas have skipped. Members learn of a base only after its upload, so a delta that is taken meanwhile is
- * newer and still follows the earlier base. So would all later deltas, even if the new base was taken to replace a damaged one.
+ * Detects that deltas are still building on an old base (full checkpoint) although a newer base exists. Members learn
+ * of a base only after its upload, so a delta that is taken during the upload has a later date, but builds on the old
+ * base. Each delta builds on the newest checkpoint, so all later deltas would skip the new base too, even if it was
+ * taken to replace a damaged one.
  */
 import { isDamage, type Level, type Manifest, type ObjectStore, partsOfId, readChain } from "@patina/checkpoint";
 
 export class SkippedBase {
   readonly #objects: ObjectStore;
-  /** By the level of the next delta, the last base that needs no more checks. A check reads a whole chain of manifests. */
+  /**
+   * For each delta level, the last base that needs no further check. This saves reading a whole chain of manifests each
+   * time.
+   */
   readonly #settled = new Map<Level, string>();
 
   constructor(objects: ObjectStore) {
     this.#objects = objects;
   }
 
-  /** True if `parent`, which a delta of this level would follow, builds neither on `base` nor on a later one. */
+  /**
+   * Whether `parent`, the checkpoint on which the next delta would build, descends from neither `base` nor a later
+   * base.
+   */
   async isSkipped(base: string, parent: Manifest, level: Level): Promise<boolean> {
     if (parent.level === "base" || this.#settled.get(level) === base) return false;
     if (parent.parent !== base && !(await this.#buildsOn(base, parent))) return true;
@@ -21,6 +29,7 @@ export class SkippedBase {
     return false;
   }
 
+  /** Stops checking this base for deltas of this level. */
   settle(base: string, level: Level): void {
     this.#settled.set(level, base);
   }

@@ -1,4 +1,9 @@
-/** Takes checkpoints of this agent's copy: a base with everything, or a delta with the changes since an earlier checkpoint. */
+/**
+ * Takes checkpoints of this agent's replica. A base has the whole database, and a delta has the changes since an
+ * earlier checkpoint, its parent. This file chooses a delta's parent, and manages the temporary files, while
+ * `due-checkpoints.ts` decides when to call it. The delta levels are `d0` (every ten seconds), `d1` (five minutes) and
+ * `d2` (hourly).
+ */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import {
@@ -26,33 +31,39 @@ import { SharedRuns } from "../shared-runs.js";
 
 const IMAGE_FILE = "checkpoint-image.db";
 const DELTA_FILE = "checkpoint-delta";
-/** A member that knows of no checkpoint looks so far back in the store. Otherwise a base is due in any case. */
+/**
+ * If no checkpoint has been announced, the store is searched this far back for a parent. After a longer gap, a base is
+ * due anyway.
+ */
 const PARENT_WITHIN_MS = 86_400_000;
 
 export interface TakingOptions {
   readonly objects: ObjectStore;
   readonly store: SqliteStore;
   readonly deltas: DeltaThread;
-  /** Returns the checkpoint's id. */
+  /** Takes a base in a child process, and returns its id. */
   readonly takeBase: (request: Pick<BaseRequest, "imagePath" | "roomBytes" | "taker">) => Promise<string>;
   readonly nodeDir: string;
   readonly nodeId: string;
-  /** The authority behind this node's present certificate. */
+  /** Returns the CA that issued this node's current certificate. */
   readonly authority?: () => string | undefined;
   readonly version: string;
   /** How often a delta is taken while nothing changes. */
   readonly heartbeatMs: number;
-  /** Whether copies differ, or did since a base was taken. */
+  /** Tells whether replicas differ, or have differed since a base was taken. */
   readonly divergence: Pick<Divergence, "refuse" | "isSound">;
   /** Awaited before each checkpoint. */
   readonly beforeTaking?: () => Promise<void>;
-  /** Members know this checkpoint, but the object store lacks its manifest, or has damaged it. */
+  /** Called if an announced checkpoint's manifest is missing from the object store or damaged. */
   readonly onVanished: (id: string) => void;
 }
 
 /**
- * `unchanged`: the newest checkpoint has all changes. `behind`: it has changes that this copy lacks. `base`: no delta can
- * follow it, so a base is needed.
+ * Why no delta was taken:
+ *
+ * - `unchanged`: the newest checkpoint already has all changes.
+ * - `behind`: the newest checkpoint has changes that this replica lacks.
+ * - `base`: there is no checkpoint that a delta can build on, so a base is needed.
  */
 export type Untaken = "unchanged" | "behind" | "base";
 
@@ -73,8 +84,8 @@ export class Taking {
   }
 
   /**
-   * A call during a running base gets the next one. Throws `disk-full`, `not-ready` while this copy is incomplete, and `divergence` while
-   * copies differ.
+   * Takes a base. If one is already in progress, the call waits for it and takes another. Throws `disk-full`,
+   * `not-ready` while this replica is incomplete, and `divergence` while replicas differ.
    */
   async base(): Promise<Manifest> {
     this.#options.divergence.refuse();
@@ -92,8 +103,9 @@ export class Taking {
   }
 
   /**
-   * A delta since the newest checkpoint of this level or a longer one. Call it once at a time, since deltas share a file; a base may be
-   * taken meanwhile. Throws `disk-full`, and `divergence` while copies differ.
+   * Takes a delta on top of the newest checkpoint of this level or a longer one. Calls must not overlap, because deltas
+   * share a temporary file, but a base may be taken concurrently. Throws `disk-full`, and `divergence` while replicas
+   * differ.
    */
   async delta(level: Level): Promise<Manifest | Untaken> {
     this.#options.divergence.refuse();
@@ -108,8 +120,9 @@ export class Taking {
       if (onNewBase !== undefined) return onNewBase;
       const delta = await deltas.takeDelta(parent.holdings, path);
       if (delta.kind === "behind") return "behind";
-      // Members have forgotten deletions since the parent. A five-minute delta then follows the newest checkpoint instead. An
-      // hourly one needs a base, or chains of short deltas would grow to thousands.
+      // Tombstones have been purged since the parent, so the delta would miss deletions. A five-minute delta then
+      // builds on the newest checkpoint instead. An hourly delta needs a new base, or chains would grow to thousands of
+      // short deltas.
       if (delta.kind !== "delta") return level === "d1" ? this.#shorter(path, nowMs) : "base";
       const isEqual = delta.facts.digest === parent.digest;
       if (isEqual && level === "d0" && nowMs - parent.takenAtMs < heartbeatMs) return "unchanged";
@@ -117,7 +130,10 @@ export class Taking {
     });
   }
 
-  /** An hourly delta, since those of all levels then follow it. Undefined if the deltas have not skipped the newest base. */
+  /**
+   * If the deltas have skipped the newest base (see `skipped-base.ts`), takes a delta on that base, and otherwise
+   * returns undefined. The delta is a `d2`, so that later deltas of every level build on it.
+   */
   async #afterSkippedBase(parent: Manifest, level: Level, path: string, nowMs: number): Promise<Manifest | undefined> {
     const { objects, deltas } = this.#options;
     const id = this.#noted("base", nowMs).at(-1)?.manifest;
@@ -125,13 +141,17 @@ export class Taking {
     const base = await ifReadable(objects, parent.cluster, id);
     const delta = base && (await deltas.takeDelta(base.holdings, path));
     if (base !== undefined && delta?.kind === "delta") return this.#take(path, delta.facts, "d2", base);
-    // Members have forgotten deletions since the base, or it is lost. Another base might fare no better, so the old chain goes on.
+    // The base is lost, or tombstones have been purged since it was taken. Another base might do no better, so the old
+    // chain continues.
     if (delta?.kind !== "behind") this.#skipped.settle(id, level);
     await rm(path, { force: true });
     return undefined;
   }
 
-  /** If an operator emptied the bucket, deltas would follow a missing checkpoint. Then a new base is needed. */
+  /**
+   * Checks that the parent still exists. If an operator has emptied the bucket, a delta would be useless, and a base is
+   * needed.
+   */
   async #isThere({ id }: Manifest): Promise<boolean> {
     const { objects, store, onVanished } = this.#options;
     if ((await objects.head(manifestKey(store.cluster.name, id))) !== undefined) return true;
@@ -157,7 +177,7 @@ export class Taking {
     return parts.generation === this.#options.store.cluster.generation && isLongEnough;
   }
 
-  /** Oldest first. */
+  /** Returns the announced checkpoints on which a delta of this level may build, oldest first. */
   #noted(level: Level, nowMs: number): CheckpointNote[] {
     return this.#options.store.checkpoints
       .list()
@@ -210,7 +230,7 @@ async function withoutTrace<T>(path: string, work: (path: string) => Promise<T>)
   }
 }
 
-/** SQLite would otherwise take an old journal for a part of the next image. */
+/** Deletes a file together with its SQLite journals. SQLite would otherwise apply an old journal to the next image. */
 async function removeTaken(path: string): Promise<void> {
   await removeGently(path);
   for (const ending of ["-journal", "-wal", "-shm"]) await rm(path + ending, { force: true });

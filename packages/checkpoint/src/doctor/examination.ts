@@ -1,17 +1,26 @@
-/** The result of examining an object store: one probe per question, and an overall verdict. */
+/**
+ * The results of `patina checkpoint doctor`, which tests whether an object store is suitable for checkpoints. A probe
+ * is the result of one test, such as "read after write". An examination holds all probes of one store, together with an
+ * overall verdict.
+ */
 import { messageOf } from "@patina/base";
 
 export interface Probe {
+  /** The name of the test, such as "clock". */
   readonly question: string;
-  /** `bad` makes the store unusable; `advice` does not. */
+  /** A `bad` result makes the store unusable, whereas `advice` is only a recommendation. */
   readonly verdict: "good" | "advice" | "bad";
+  /** What the test observed, in words for the operator. */
   readonly found: string;
 }
 
 /**
- * - `create-only`: meets all needs of checkpoints.
- * - `rendezvous-only`: two writers of one key may overwrite each other. Agents use distinct keys for distinct data, but two restores do not.
- * - `unusable`: loses, changes or replaces objects.
+ * The overall verdict on a store:
+ *
+ * - `create-only`: the store never overwrites an object, and meets all other requirements.
+ * - `rendezvous-only`: two writers of the same key may overwrite each other. This is safe for agents, which use
+ *   different keys for different data, but not for two simultaneous restores.
+ * - `unusable`: the store loses, changes or replaces objects.
  */
 export type StoreUsability = "create-only" | "rendezvous-only" | "unusable";
 
@@ -21,7 +30,7 @@ export interface Examination {
   readonly probes: readonly Probe[];
 }
 
-/** Runs one check. An error is a result, too. */
+/** Runs one test. If the test throws, the error becomes a `bad` result. */
 export async function probe(question: string, ask: () => Promise<Omit<Probe, "question">>): Promise<Probe> {
   try {
     return { question, ...(await ask()) };

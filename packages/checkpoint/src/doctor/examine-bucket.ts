@@ -1,6 +1,7 @@
 /**
- * Checks that only apply to S3: whether the server verifies uploads, and whether the bucket is protected against mistakes and
- * leftovers.
+ * The tests of `patina checkpoint doctor` that apply only to S3. They check that the server verifies the checksum of an
+ * upload. They also read the bucket's settings (versioning, object lock and lifecycle rules), to see whether
+ * checkpoints are protected against accidental deletion and whether leftovers are cleaned up.
  */
 import type { DefaultRetention, LifecycleRule, ObjectLockConfiguration } from "@aws-sdk/client-s3";
 import { ignoredProxy } from "../s3/ignored-proxy.js";
@@ -12,10 +13,11 @@ import { judgeExpiry, judgeOldVersions } from "./expiry-rules.js";
 
 const WRONG_MD5 = Buffer.alloc(16).toString("base64");
 
-/** Versioning cannot be removed from a bucket, so the place to try it is another one. */
+/** Versioning can never be removed from a bucket, so the operator should try it on another bucket first. */
 const TRY_FIRST =
   "Before you turn it on, run `patina checkpoint doctor` on a spare bucket that has it: with versioning, Ceph ignores If-None-Match";
 
+/** Runs all S3 tests. `key` is an unused key for a test upload. */
 export async function examineBucket(store: S3ObjectStore, key: string): Promise<Probe[]> {
   const proxy = ignoredProxy(store.url);
   const { prefix } = store.place;
@@ -34,13 +36,16 @@ export async function examineBucket(store: S3ObjectStore, key: string): Promise<
   ];
 }
 
-/** Reading a bucket's settings needs rights that a writer may lack, so a refusal is only advice. */
+/**
+ * Checks one bucket setting. Credentials for writing may lack permission to read settings, so a failure is only advice.
+ */
 async function setting(question: string, ask: () => Promise<Omit<Probe, "question">>): Promise<Probe> {
   const unread = (error: unknown): Omit<Probe, "question"> =>
     advice(`this setting of the bucket cannot be read (${codeOf(error)}), so check it yourself`);
   return { question, ...(await ask().catch(unread)) };
 }
 
+/** Uploads an object with a deliberately wrong MD5 digest, which the server must reject. */
 async function checksContent({ client, place }: S3ObjectStore, key: string): Promise<Probe> {
   const question = "checks Content-MD5";
   const condition = place.isCreateOnly ? { IfNoneMatch: "*" } : {};
@@ -56,7 +61,9 @@ async function checksContent({ client, place }: S3ObjectStore, key: string): Pro
   }
 }
 
-/** Undefined for a bucket that has never had versions. One that has suspended them keeps those that it has. */
+/**
+ * Returns undefined if versioning was never enabled. A bucket with suspended versioning still keeps its old versions.
+ */
 async function versioningOf({ client, place }: S3ObjectStore): Promise<string | undefined> {
   return (await client.send(new (s3Sdk().GetBucketVersioningCommand)({ Bucket: place.bucket }))).Status;
 }
@@ -72,12 +79,15 @@ async function versioning(store: S3ObjectStore): Promise<Omit<Probe, "question">
     : advice("on, which is the likely reason why the server ignores If-None-Match");
 }
 
-/** Amazon respects If-None-Match with versioning too, and a URL with `create_only=0` does not rely on it. */
+/**
+ * Whether enabling versioning could break create-only writes, as it does on Ceph. Amazon (which needs no `endpoint`)
+ * respects If-None-Match even with versioning, and a URL with `create_only=0` does not rely on that header.
+ */
 function mayLoseConditions({ place }: S3ObjectStore): boolean {
   return place.endpoint !== undefined && place.isCreateOnly;
 }
 
-/** Patina sets no retention on its objects, so only the bucket's default one locks them. */
+/** Patina sets no retention period on its objects, so they are locked only if the bucket has a default retention. */
 async function objectLock(store: S3ObjectStore): Promise<Omit<Probe, "question">> {
   const { ObjectLockEnabled: state, Rule: rule } = await lockOf(store);
   const risk = "credentials that may delete can delete everything";

@@ -1,22 +1,29 @@
-/** Examines an object store by using it, in a separate folder that is deleted afterwards. */
+/**
+ * Tests whether an object store is suitable for checkpoints, for `patina checkpoint doctor`. The tests compare the
+ * store's clock with this host's, and then write, read, list and delete real objects. They work in a separate folder,
+ * which is deleted afterwards.
+ */
 import { AppError } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import { S3ObjectStore } from "../s3/s3-object-store.js";
 import { examineBucket } from "./examine-bucket.js";
 import { advice, bad, type Examination, good, type StoreUsability, type Probe, probe } from "./examination.js";
 
-/** A larger difference makes the ages of claims and garbage wrong. S3 refuses requests from 15 minutes on. */
+/**
+ * The largest acceptable clock difference. A larger one distorts the ages of claims and of objects that await deletion.
+ * S3 itself rejects requests once the difference reaches 15 minutes.
+ */
 const SKEW_MS_MAX = 60_000;
 const RACERS = 8;
 const PROBE_BYTES = 64 * 1024;
 
 export interface ExamineStore {
   readonly wallMs: () => number;
-  /** Names the folder: letters and digits that no other run uses. */
+  /** The name of the test folder. It consists of letters and digits, and must be unique to this run. */
   readonly nonce: string;
 }
 
-/** Throws only if the store cannot even report its time. */
+/** Runs all tests, and returns failures as results. It throws only if the store cannot even report its time. */
 export async function examineStore(objects: ObjectStore, { wallMs, nonce }: ExamineStore): Promise<Examination> {
   const folder = `doctor/${nonce}/`;
   const probes = [await clock(objects, wallMs)];
@@ -38,6 +45,10 @@ async function clock(objects: ObjectStore, wallMs: () => number): Promise<Probe>
   return { question: "clock", ...(Math.abs(skewMs) <= SKEW_MS_MAX ? good(found) : bad(found)) };
 }
 
+/**
+ * Lets several writers create the same key at once. Exactly one must succeed, and the store must keep that writer's
+ * bytes.
+ */
 async function createOnly(objects: ObjectStore, key: string): Promise<{ probe: Probe; level: StoreUsability }> {
   const question = "create-only writes";
   try {
@@ -87,7 +98,7 @@ async function useStore(objects: ObjectStore, folder: string): Promise<Probe[]> 
   ];
 }
 
-/** Credentials without the right to delete can only write. That is intended where another identity prunes. */
+/** A denied deletion is only advice, because an operator may deliberately leave pruning to other credentials. */
 async function deletes(objects: ObjectStore, key: string): Promise<Omit<Probe, "question">> {
   try {
     await objects.delete(key);
@@ -105,7 +116,7 @@ async function removeAll(objects: ObjectStore, folder: string): Promise<void> {
   try {
     for (const { key } of await objects.list(folder)) await objects.delete(key);
   } catch (error) {
-    // Either the store is unusable, or these credentials may not delete. A probe has already reported both.
+    // Either the store is unusable, or these credentials may not delete. In both cases a probe has already reported it.
     if (!(error instanceof AppError)) throw error;
   }
 }

@@ -1,14 +1,24 @@
-/** Judges what a bucket's lifecycle rules do to checkpoints. */
+/**
+ * Checks an S3 bucket's lifecycle rules for `patina checkpoint doctor`. A rule that deletes or archives objects too
+ * early can destroy the newest checkpoint. On the other hand, a versioned bucket needs a rule that deletes old
+ * versions, or it grows without limit.
+ */
 import type { LifecycleRule } from "@aws-sdk/client-s3";
 import { advice, bad, good, type Probe } from "./examination.js";
 
-/** A running region replaces everything that its newest checkpoint needs sooner than this. */
+/**
+ * The shortest safe expiry. In a running region, every object that the newest checkpoint needs is younger than this.
+ */
 const EXPIRY_DAYS_MIN = 7;
+/** The folders that a restore needs: the checkpoints, and the records of the store's key. */
 const FOLDERS = ["v1/", "sealing/"];
-/** Objects of these classes cannot be read at once. */
+/** Objects in these storage classes cannot be read immediately. */
 const ARCHIVES = new Set(["GLACIER", "DEEP_ARCHIVE"]);
 
-/** `prefix` is the store's own: empty, or ending in a slash. */
+/**
+ * Reports the rule that deletes or archives checkpoints soonest. `prefix` is the store's prefix in the bucket, which is
+ * empty or ends in a slash.
+ */
 export function judgeExpiry(rules: readonly LifecycleRule[], prefix: string): Omit<Probe, "question"> {
   const [soonest] = rules
     .filter((rule) => applies(rule, prefix))
@@ -25,11 +35,13 @@ export function judgeExpiry(rules: readonly LifecycleRule[], prefix: string): Om
   );
 }
 
-/** In a bucket with versions, pruning only hides objects. A rule has to delete them, for all clusters. */
+/**
+ * Checks that a rule deletes old object versions for all clusters. In a versioned bucket, pruning only hides objects.
+ */
 export function judgeOldVersions(rules: readonly LifecycleRule[], prefix: string): Omit<Probe, "question"> {
   const [days] = rules
     .filter((rule) => coversAll(rule, prefix))
-    // A key has one version, so a rule that spares the newest ones deletes nothing.
+    // Patina writes each key only once, so a rule that keeps the newest few versions never deletes anything.
     .flatMap(({ NoncurrentVersionExpiration: it }) => (it?.NewerNoncurrentVersions ? [] : (it?.NoncurrentDays ?? [])))
     .sort((a, b) => a - b);
   return days === undefined
@@ -47,6 +59,7 @@ function applies(rule: LifecycleRule, own: string): boolean {
   );
 }
 
+/** Whether the rule applies to the objects of every cluster, whatever their size. */
 function coversAll(rule: LifecycleRule, own: string): boolean {
   const [prefix, sizes] = [prefixOf(rule), rule.Filter?.And ?? rule.Filter];
   return (
@@ -57,12 +70,15 @@ function coversAll(rule: LifecycleRule, own: string): boolean {
   );
 }
 
-/** Undefined for a rule that never applies. Patina sets no tags, so that includes rules for tagged objects. */
+/**
+ * Returns the prefix that a rule applies to, or undefined if the rule is disabled or needs a tag. Patina sets no tags.
+ */
 function prefixOf({ Status, Filter, Prefix }: LifecycleRule): string | undefined {
   if (Status !== "Enabled" || Filter?.Tag !== undefined || (Filter?.And?.Tags?.length ?? 0) > 0) return undefined;
   return Filter?.Prefix ?? Filter?.And?.Prefix ?? Prefix ?? "";
 }
 
+/** Lists the rule's actions that make objects unreadable, each with the age in days at which it does so. */
 function lossesOf({
   ID = "without a name",
   Expiration,
@@ -71,7 +87,7 @@ function lossesOf({
   const archiving = Transitions.filter(({ StorageClass = "" }) => ARCHIVES.has(StorageClass));
   return [["deletes", Expiration] as const, ...archiving.map((it) => ["archives", it] as const)].flatMap(
     ([verb, when]) => {
-      // From its date on, a rule takes every object, however new.
+      // Once its date has passed, a rule applies to every object, however new.
       if (when?.Date !== undefined)
         return [{ days: 0, what: `rule ${ID} ${verb} all objects from ${when.Date.toISOString().slice(0, 10)} on` }];
       return when?.Days === undefined

@@ -1,18 +1,22 @@
-/** Looks for a URL under which an unusable S3 server can hold checkpoints after all. */
+/**
+ * Some S3-compatible servers work only with extra settings in the store's URL, such as `create_only=0`. When `patina
+ * checkpoint doctor` finds a store unusable, this file repeats the tests with those settings, so that the command can
+ * suggest a URL that works.
+ */
 import { AppError } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import { withSettings } from "../s3/s3-url.js";
 import type { Examination } from "./examination.js";
 import { type ExamineStore, examineStore } from "./examine-store.js";
 
-/** The safer ones first. Each addresses the same bucket at the same server. */
+/** The URL settings to try, safest first. None of them changes the server or the bucket. */
 const SETTINGS: readonly Readonly<Record<string, string>>[] = [
   { checksums: "required" },
   { create_only: "0" },
   { checksums: "required", create_only: "0" },
 ];
 
-/** The examination of the first URL that works; undefined if none does. */
+/** Returns the test results for the first URL that works, or undefined if none does. */
 export async function findSettings(
   url: string,
   open: (url: string) => ObjectStore,
@@ -20,8 +24,10 @@ export async function findSettings(
 ): Promise<Examination | undefined> {
   if (!/^s3:/i.test(url)) return undefined;
   const { searchParams: given } = new URL(url);
-  // Amazon respects every condition, so a failure there has another cause, which these settings would only hide.
+  // A URL without an endpoint means Amazon, which supports conditional writes. A failure there has another cause, which
+  // these settings would only hide.
   if (!given.has("endpoint")) return undefined;
+  // Skip settings that are already in effect. With an endpoint, `checksums=required` is the default.
   const present = new Map([["checksums", "required"], ...given]);
   for (const [n, settings] of SETTINGS.entries()) {
     if (Object.entries(settings).some(([name, value]) => present.get(name) === value)) continue;

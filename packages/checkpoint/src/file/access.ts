@@ -1,24 +1,28 @@
 /**
- * Decides who may use a new file or folder of a store. It follows the folder that holds it, and other users never get any right.
+ * Chooses the owner, group and mode of a new file or folder in an object store that is a directory. Agents and
+ * operators with different user ids may share such a store, so each new entry inherits the access of its parent folder.
+ * Users other than the owner and the folder's group never get any permission.
+ *
  * The reasons are in ops/decisions/0093-share-a-directory-through-one-group.md.
  */
 
-/** The parts of a file's status that decide about access. */
+/** The fields of a `stat` result that determine who has access. */
 export interface Ownership {
   readonly uid: number;
   readonly gid: number;
   readonly mode: number;
 }
 
+/** The access that a new file or folder should get. */
 export interface Access {
   readonly gid: number;
-  /** Whether that group may read and write the new entry. Otherwise only its owner may. */
+  /** Whether the group `gid` may read and write the new entry. Otherwise only its owner may. */
   readonly isShared: boolean;
-  /** The user to whom root gives the new entry. */
+  /** The user who should own the new entry. It is set only when root writes into another user's folder. */
   readonly owner: number | undefined;
 }
 
-/** The setgid bit, and all rights for the group. */
+/** The setgid bit, and all permissions for the group. */
 const SHARING = 0o2070;
 const WRITABLE_BY_GROUP = 0o020;
 const WRITABLE_BY_GROUP_OR_OTHERS = 0o022;
@@ -28,20 +32,24 @@ export const MODES = {
   private: { file: 0o600, folder: 0o700, umask: "077" },
 } as const;
 
-/** The setgid bit alone is not enough, because every directory inherits it from its parent. */
+/**
+ * Whether a folder is shared with its group. The setgid bit alone does not show that, because every directory inherits
+ * the bit from its parent.
+ */
 export function isShared({ mode }: Ownership): boolean {
   return (mode & SHARING) === SHARING;
 }
 
 /**
- * Whether a folder's default ACL seems to have set the mode of an entry that root has just created. Root's usual umask removes the group's
- * right to write, and a default ACL overrides the umask. Tightening that mode would shut out the users whom the ACL names.
+ * Whether an entry that root has just created seems to have got its mode from the folder's default ACL. Root's usual
+ * umask removes the group's write permission, so if the entry has that permission, an ACL has probably overridden the
+ * umask. Tightening the mode would then lock out the users whom the ACL names.
  */
 export function followsDefaultAcl({ mode }: Ownership): boolean {
   return (mode & WRITABLE_BY_GROUP) !== 0;
 }
 
-/** Undefined if the entry belongs to this process, and its umask decides. */
+/** Returns the access for a new entry in `folder`, or undefined if this process's own user and umask should apply. */
 export function accessIn(folder: Ownership, maySetOwners: boolean): Access | undefined {
   const owner = maySetOwners && folder.uid !== 0 ? folder.uid : undefined;
   return owner === undefined && !isShared(folder) ? undefined : { gid: folder.gid, isShared: isShared(folder), owner };

@@ -1,11 +1,15 @@
-/** The command that gives a user access to a store's directory. The steps are those of ops/guide/operate/shared-directory.md. */
+/**
+ * Builds the hint for a "permission denied" error in an object store that is a directory. It compares the process's
+ * user and groups with the directory's, and suggests the command that grants the missing access. The steps are those of
+ * ops/guide/operate/shared-directory.md.
+ */
 import { stat } from "node:fs/promises";
 import { userInfo } from "node:os";
 import { pathToFileURL } from "node:url";
 import { isShared, type Ownership } from "./access.js";
 
 const GUIDE = "ops/guide/operate/shared-directory.md";
-/** The guide's group, for a store that has none yet. */
+/** The group that the guide suggests for a store that is not shared yet. */
 const GROUP = { name: "patina-store", id: 7946 } as const;
 
 interface User {
@@ -14,7 +18,7 @@ interface User {
   readonly groups: readonly number[];
 }
 
-/** For a request of this process that the file system has refused. */
+/** Returns the hint for this process, after it was denied access to the store in the directory `root`. */
 export async function deniedHint(root: string): Promise<string> {
   const user = { name: userName(), isRoot: process.geteuid?.() === 0, groups: process.getgroups?.() ?? [] };
   return hintFor(user, root, await stat(root).catch(() => undefined));

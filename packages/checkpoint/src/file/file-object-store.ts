@@ -1,9 +1,11 @@
 /**
- * Objects as files in a directory, on a local disk or on a mount that all members share. This is the default store.
+ * An object store that keeps each object as a file in a directory, on a local disk or on a mount that all members
+ * share. This is the default store for checkpoints.
  *
- * A create-only PUT writes `.tmp/<pid>-<n>`, calls fdatasync, links the file to its name, syncs the directory, and unlinks the
- * temporary file. link(2) fails if the name exists, which makes the write create-only, and a name never appears without its
- * complete content. Files that a killed process leaves in `.tmp` are never listed, and are deleted a day later.
+ * To create an object, it writes `.tmp/<pid>-<n>`, calls fdatasync, links the file to its final name, syncs the
+ * directory, and unlinks the temporary file. link(2) fails if the name exists, so an object is never overwritten, and a
+ * name never appears without its complete content. Files that a killed process leaves in `.tmp` are never listed, and
+ * are deleted a day later.
  *
  * Hosts with different user ids share a store through the group of a setgid directory: see `access.ts`.
  */
@@ -26,11 +28,11 @@ import { deniedHint } from "./denied-hint.js";
 import { accessOf, grant, inFolder } from "./folder.js";
 
 export const TMP = ".tmp";
-/** If the store has a volume of its own, this directory is in it, and only root may read it. */
+/** Listings skip this directory. It exists if the store has its own volume, and only root may read it. */
 export const LOST_AND_FOUND = "lost+found";
-/** `tryObjects` takes this many entries from each end of a folder, where the oldest and the newest are. */
+/** `tryObjects` samples this many entries from each end of a sorted folder, which are the oldest and the newest. */
 const TRIED_PER_END = 16;
-/** No write takes this long, so the process that began an older file has died. */
+/** No write takes this long, so an older temporary file must belong to a process that has died. */
 const ABANDONED_AFTER_MS = 86_400_000;
 const HINTS: Readonly<Record<string, string>> = {
   ELOOP: "Replace the symbolic link with the directory that it leads to.",
@@ -41,7 +43,7 @@ const HINTS: Readonly<Record<string, string>> = {
   ENOTSUP: "Use a file system with hard links: they are what makes a create atomic.",
 };
 
-/** The same codes as for the faults of an S3 server, so that scripts can rely on them. */
+/** Maps file system errors to the codes that an S3 store uses, so that scripts can treat both kinds of store alike. */
 const CODES: Readonly<Record<string, ErrorCode>> = {
   EACCES: "object-store-access-denied",
   EROFS: "object-store-access-denied",
@@ -61,7 +63,7 @@ export class FileObjectStore implements ObjectStore {
   #written = 0;
   #isTidied = false;
 
-  /** `wallMs`: this host's clock, used if the store is read-only. */
+  /** `wallMs` is this host's clock, which `now` falls back on if the file system is read-only. */
   constructor(root: string, wallMs?: () => number) {
     this.#root = root;
     this.#wallMs = wallMs;
@@ -136,12 +138,18 @@ export class FileObjectStore implements ObjectStore {
     return sha256;
   }
 
-  /** Throws unless this process can begin a write. Unlike a real write, it leaves no folder that would belong to this user. */
+  /**
+   * Throws unless this process can start a write. Unlike a real write, it creates no folder, which this user would then
+   * own.
+   */
   async tryWriting(): Promise<void> {
     await this.#named("write", "", async () => this.#tryFolder(await this.#nearestFolder(TMP)));
   }
 
-  /** Throws unless this process can read a sample of the objects under `folder`, and add others beside them. It leaves nothing. */
+  /**
+   * Throws unless this process can read a sample of the objects under `folder`, and create files beside them. It leaves
+   * no files behind.
+   */
   async tryObjects(folder: string): Promise<void> {
     await this.#named("use", folder, async () => {
       const nearest = await this.#nearestFolder(folder);
@@ -149,7 +157,7 @@ export class FileObjectStore implements ObjectStore {
     });
   }
 
-  /** The path of `folder`, or else of the existing folder in which it would be created. */
+  /** Returns the path of `folder` if it exists, and otherwise the path of its nearest existing ancestor. */
   async #nearestFolder(folder: string): Promise<string> {
     const path = join(this.#root, folder);
     return folder === "." || (await exists(path)) ? path : this.#nearestFolder(dirname(folder));
@@ -166,14 +174,14 @@ export class FileObjectStore implements ObjectStore {
     }
   }
 
-  /** The dot keeps the file out of lists. */
+  /** Creates and deletes a test file. Its name starts with a dot, so listings ignore it. */
   async #tryFolder(folder: string): Promise<void> {
     const { path, handle } = await this.#createFile(folder, ".trial-");
     await handle.close();
     await unlink(path);
   }
 
-  /** All files under a folder. `folder` is empty or ends in a slash. */
+  /** Returns the keys of all files under `folder`, which is empty or ends in a slash. */
   async #keysUnder(folder: string): Promise<string[]> {
     const entries = await unlessAbsent(readdir(join(this.#root, folder), { withFileTypes: true }));
     const found: string[][] = [];
@@ -202,7 +210,10 @@ export class FileObjectStore implements ObjectStore {
     });
   }
 
-  /** O_EXCL avoids collisions, because processes in different containers may have the same pid. */
+  /**
+   * Creates a file with an unused name. It retries on a collision, because processes in different containers may have
+   * the same pid.
+   */
   async #createFile(folder: string, prefix: string): Promise<{ path: string; handle: FileHandle }> {
     for (;;) {
       const path = join(folder, `${prefix}${process.pid}-${this.#written++}`);
@@ -228,6 +239,7 @@ export class FileObjectStore implements ObjectStore {
     return join(this.#root, key);
   }
 
+  /** Runs `work`, and turns any failure into an `AppError` that names the operation, the key and the store. */
   async #named<T>(verb: string, key: string, work: () => Promise<T>): Promise<T> {
     try {
       return await work();
@@ -252,7 +264,9 @@ async function modifiedAtMs(path: string): Promise<number> {
   return (await stat(path)).mtimeMs;
 }
 
-/** fdatasync need not write an owner or a mode to disk. */
+/**
+ * Writes and syncs a new file. After a change of owner or mode it uses fsync, because fdatasync need not persist those.
+ */
 async function fillAndClose(handle: FileHandle, bytes: Uint8Array, access: Access | undefined): Promise<void> {
   try {
     if (access !== undefined) await grant(handle, access);
@@ -281,7 +295,8 @@ async function linkIfAbsent(from: string, to: string): Promise<"created" | "exis
   } catch (error) {
     if (!isErrno(error, "EEXIST")) throw error;
     await syncPath(dirname(to));
-    // NFS repeats a request whose answer was lost, and then finds its own link.
+    // NFS retries a request whose response was lost, and the retry fails on the link that the first attempt created.
+    // The link count shows whether the existing name is ours.
     return (await stat(from)).nlink > 1 ? "created" : "exists";
   }
 }

@@ -1,8 +1,10 @@
 /**
- * Opens and creates the folders of a store, and gives new entries the access that `access.ts` has chosen.
+ * Opens and creates the folders of an object store that is a directory, and gives new entries the owner, group and mode
+ * that `access.ts` chooses.
  *
- * Other users can replace any name in a store while root works there. So root opens one folder after the other without following
- * symbolic links, and names entries through the folder's descriptor in /proc, because Node has no openat(2).
+ * Root needs special care, because another user could replace a folder with a symbolic link, and so make root write
+ * outside the store. Root therefore opens one folder after the other without following symbolic links. It then
+ * addresses entries through the folder's descriptor in /proc, because Node has no openat(2).
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -14,21 +16,25 @@ import { type Access, accessIn, followsDefaultAcl, isShared, isWritableOnlyByRoo
 
 export const DESCRIPTORS = "/proc/self/fd";
 const OPEN_FOLDER = constants.O_RDONLY | constants.O_DIRECTORY;
-/** The umask still applies. */
+/** The mode that is passed to mkdir. The process's umask still applies to it. */
 const USUAL_FOLDER_MODE = 0o770;
-/** How file systems without owners, NFS with root squashing, and sandboxes refuse to change an owner or a mode. */
+/** The errors with which sandboxes, NFS with root squashing, and file systems without owners reject chown or chmod. */
 const CANNOT_CHANGE = ["EPERM", "EACCES", "EINVAL", "ENOTSUP", "ENOSYS"];
 
 export interface Folder {
-  /** The path for system calls. For root it leads through `handle`. */
+  /** The path for system calls. When running as root, it is the path of `handle` in /proc. */
   readonly path: string;
   /** The path for messages. */
   readonly name: string;
   readonly stats: Stats;
+  /** The open folder. It is set only when running as root. */
   readonly handle: FileHandle | undefined;
 }
 
-/** Runs `work` in the folder `names` below `root`. Missing folders are created first, and survive a power loss. */
+/**
+ * Runs `work` in the folder whose path below `root` has the segments `names`. Missing folders are created and synced
+ * first.
+ */
 export async function inFolder<T>(
   root: string,
   names: readonly string[],
@@ -74,7 +80,7 @@ export async function grant(handle: FileHandle, access: Access): Promise<void> {
 
 async function setGroupAndMode(handle: FileHandle, created: Stats, access: Access): Promise<void> {
   if (created.gid !== access.gid && process.geteuid?.() === 0) await ifAllowed(handle.chown(-1, access.gid));
-  // The rights of the folder's group must not go to another group.
+  // If the entry did not get the folder's group, keep it private. Otherwise the wrong group would gain access.
   const isSharing = access.isShared && (await handle.stat()).gid === access.gid;
   const modes = modesOf({ ...access, isShared: isSharing });
   await ifAllowed(handle.chmod(created.isDirectory() ? modes.folder : modes.file));
@@ -115,9 +121,11 @@ async function create(parent: Folder, name: string): Promise<Folder> {
 }
 
 /**
- * A child process with the right umask and user creates the folder in one system call, so neither a crash nor another writer can find
- * it with the wrong rights. This process cannot do that: its umask applies to all its threads, and under the units'
- * `RestrictSUIDSGID=`, a later chmod(2) cannot keep the setgid bit. Returns false if the child has failed.
+ * Creates a folder in a child process that has the right umask and user, and returns false if that fails.
+ *
+ * The child needs only one system call, so the folder never has the wrong permissions, even after a crash or for a
+ * concurrent writer. This process cannot do the same: its umask applies to all its threads, and under the systemd
+ * units' `RestrictSUIDSGID=`, a later chmod(2) cannot keep the setgid bit.
  */
 async function createInChild({ path, handle }: Folder, name: string, access: Access): Promise<boolean> {
   const script = `umask ${modesOf(access).umask} && exec mkdir -- "$0"`;
@@ -130,7 +138,7 @@ async function createInChild({ path, handle }: Folder, name: string, access: Acc
     });
     return (await once(child, "exit"))[0] === 0;
   } catch {
-    return false; // The caller tries it in this process, which also tells the cause.
+    return false; // The caller retries in this process, which also reveals the cause.
   }
 }
 
@@ -150,7 +158,8 @@ async function createHere(parent: Folder, name: string, access: Access | undefin
   } finally {
     await handle.close();
   }
-  // It would lock the other hosts out for good, whereas a failed write is repeated.
+  // The folder could not be shared. Keeping it would lock the other hosts out permanently, whereas a failed write is
+  // retried.
   await rmdir(path);
   throw new Error(`neither /bin/sh nor this process could create ${join(parent.name, name)} for the store's group`);
 }
@@ -163,7 +172,10 @@ async function ifAllowed(change: Promise<void>): Promise<void> {
   }
 }
 
-/** Node's errors quote the path of the system call, and a path in /proc would tell the reader nothing. */
+/**
+ * Replaces the folder's /proc path in an error message with its real name, because the /proc path tells the reader
+ * nothing.
+ */
 export function withFolderName(error: unknown, { path, name }: Pick<Folder, "path" | "name">): unknown {
   if (error instanceof Error && path !== name)
     error.message = error.message.replaceAll(new RegExp(`${path}(?!\\d)`, "g"), () => name);

@@ -1,6 +1,9 @@
 /**
- * Gives an existing store to a group. Root runs this while agents write, so it changes only what it has opened without following a
- * symbolic link. `chmod -R` cannot promise that: it looks at a name first, and changes it afterwards.
+ * Implements `patina checkpoint share`, which gives a Unix group access to everything in a store's directory.
+ *
+ * Root runs the command while agents are writing, so another user could swap an entry for a symbolic link at any time.
+ * The code therefore opens each entry without following links, and changes it through the descriptor. `chmod -R` would
+ * not be safe, because it inspects a name first and changes it afterwards.
  */
 import { constants, existsSync, type Stats } from "node:fs";
 import { type FileHandle, open, readdir } from "node:fs/promises";
@@ -15,16 +18,20 @@ import { DESCRIPTORS, withFolderName } from "./folder.js";
 const TOP_FOLDERS = [TMP, "doctor", "moves", "sealing", "v1"];
 const OPEN_ENTRY = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK | constants.O_NOCTTY;
 const MODE_BITS = 0o7777;
+/** The most unexpected entries that an error message lists. */
 const NAMED_MAX = 3;
 const SPECIAL = "neither a file nor a directory";
 
 export interface Sharing {
-  /** The number of files and folders that had another group or mode. */
+  /** The number of files and folders whose group or mode was changed. */
   changed: number;
   readonly skipped: { readonly path: string; readonly reason: string }[];
 }
 
-/** Keeps all owners, and removes the rights of other users. If it is interrupted, it can be run again. */
+/**
+ * Shares the directory with the group `gid`. It keeps all owners, and removes the permissions of other users. It is
+ * safe to run again after an interruption.
+ */
 export async function shareDirectory(root: string, gid: number): Promise<Sharing> {
   if (!existsSync(DESCRIPTORS)) {
     throw new AppError("object-store", `cannot share ${root} safely without ${DESCRIPTORS}`, {
@@ -50,7 +57,10 @@ function isOfStore(name: string): boolean {
   return name === TMP || !(name.startsWith(".") || name === LOST_AND_FOUND);
 }
 
-/** A mistyped path must not open somebody's files to the group. */
+/**
+ * Throws if the directory does not look like a store, so that a mistyped path does not expose unrelated files to the
+ * group.
+ */
 function refuseOtherContent(root: string, names: readonly string[]): void {
   const others = names.filter((name) => isOfStore(name) && !TOP_FOLDERS.includes(name));
   if (others.length === 0) return;

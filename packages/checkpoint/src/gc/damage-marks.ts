@@ -1,6 +1,10 @@
 /**
- * Marks of damaged objects. A check that compares only sizes reads the marked ones. Agents of 0.2.0 and before trust an existing object by
- * its size, so without a mark one damaged object would be part of every base that they take.
+ * When a test restore finds a damaged chunk (a piece of a checkpoint's data), it writes a small marker object under
+ * `damaged/`. Quick checks normally compare only sizes, but they read a marked chunk in full, so they see the damage
+ * too.
+ *
+ * Agents of 0.2.0 and earlier also need the markers. They reuse any existing chunk that has the right size, so without
+ * a marker, one damaged chunk would become part of every full checkpoint that they take.
  */
 import { canonicalBytes } from "../manifest/canonical-json.js";
 import type { Finding } from "../manifest/damage.js";
@@ -8,7 +12,8 @@ import { chunkOfDamagedKey, damagedKey, damagedPrefix } from "../manifest/keys.j
 import type { ObjectStore } from "../object-store.js";
 
 /**
- * Marks damaged chunks until their objects are deleted. A missing chunk needs no mark, since the next upload writes it again.
+ * Writes a marker for each damaged chunk, which stays until the chunk is deleted. A missing chunk needs no marker,
+ * because the next upload writes it again.
  */
 export async function markDamaged(objects: ObjectStore, cluster: string, findings: readonly Finding[]): Promise<void> {
   for (const { object, problem } of findings) {
@@ -17,7 +22,10 @@ export async function markDamaged(objects: ObjectStore, cluster: string, finding
   }
 }
 
-/** Keys of marks whose object has been deleted. A new object of that name is not damaged. */
+/**
+ * Returns the keys of markers whose chunk has been deleted. They must go, or a new chunk with that name would seem
+ * damaged.
+ */
 export async function obsoleteDamageMarks(objects: ObjectStore, cluster: string): Promise<string[]> {
   const spent: string[] = [];
   for (const { key } of await objects.list(damagedPrefix(cluster))) {

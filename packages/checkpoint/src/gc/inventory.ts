@@ -1,4 +1,8 @@
-/** Everything in a store that decides what may be deleted, read at one moment. */
+/**
+ * Reads everything that pruning needs to know about a cluster's checkpoints: their manifests and chunks, the trash
+ * lists of earlier runs, and the proofs (records of successful test restores). It also collects the pinned checkpoints,
+ * which must be kept whatever their age. `prune.ts` reads this inventory once, and bases the whole run on it.
+ */
 import type { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { ifReadable, includes } from "../manifest/branches.js";
@@ -17,6 +21,7 @@ import { readTrashLists, type TrashList } from "./trash-list.js";
 export interface Inventory extends RetentionFacts {
   /** The keys of each checkpoint's chunks, by the checkpoint's id. */
   readonly chunks: ReadonlyMap<string, readonly string[]>;
+  /** The newest intact proof of each verified base, by the base's id. */
   readonly proofs: ReadonlyMap<string, Proof>;
   readonly trashLists: readonly TrashList[];
 }
@@ -25,8 +30,8 @@ export interface Inventory extends RetentionFacts {
 const READS_AT_ONCE = 16;
 
 /**
- * Throws `checkpoint-damaged` for an unreadable manifest: the chunks that it needs are unknown, so nothing may be deleted. Once a later
- * base is verified, such a checkpoint needs nothing any more.
+ * Throws `checkpoint-damaged` if a manifest is unreadable, because any chunk might belong to it, so nothing can safely
+ * be deleted. Once a later base has been verified, the unreadable checkpoint is no longer needed, and stops blocking.
  */
 export async function readInventory(objects: ObjectStore, cluster: string): Promise<Inventory> {
   const nowMs = await objects.now(); // Read first, so that objects that appear meanwhile count as new.
@@ -66,7 +71,10 @@ export async function readInventory(objects: ObjectStore, cluster: string): Prom
   return { nowMs, trashLists, pinned, proofs, verified, stored, chunks };
 }
 
-/** The checkpoints that members have noted as ahead of their data, until the newest one has their writes. */
+/**
+ * Returns the checkpoints in which members have found writes that they lack, unless the newest checkpoint has those
+ * writes by now.
+ */
 async function aheadOf(objects: ObjectStore, cluster: string, newestId = ""): Promise<string[]> {
   const generation = partsOfId(newestId)?.generation;
   const notes = generation === undefined ? [] : await readLostWrites(objects, cluster, generation);
@@ -80,6 +88,7 @@ async function manifestOf(objects: ObjectStore, cluster: string, id: string): Pr
   return bytes === undefined ? undefined : parseManifest(cluster, id, bytes);
 }
 
+/** Returns an error about damage instead of throwing it. Other errors are still thrown. */
 async function orDamage<T>(reading: Promise<T>): Promise<T | AppError> {
   return reading.catch((thrown: unknown) => {
     if (isDamage(thrown)) return thrown;

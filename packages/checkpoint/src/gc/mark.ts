@@ -1,4 +1,8 @@
-/** The first phase of garbage collection: lists the checkpoints and chunks to delete. Deletes nothing. */
+/**
+ * The first phase of pruning old checkpoints. It writes a trash list with the checkpoints that the retention policy no
+ * longer keeps, and the chunks that no kept checkpoint needs. Nothing is deleted until `sweep.ts` processes that list,
+ * at least a day later.
+ */
 import { chunkPrefix } from "../manifest/keys.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
 import type { Retention } from "../retention/retention.js";
@@ -6,7 +10,7 @@ import { GRACE_MS, MARKED_MAX, SWEEP_UNTIL_MS } from "./gc-timing.js";
 import type { Inventory } from "./inventory.js";
 import { type Marked, writeTrashList } from "./trash-list.js";
 
-/** Returns what it newly marked. */
+/** Writes a trash list if there is anything new to delete, and returns the list's content. */
 export async function mark(
   objects: ObjectStore,
   cluster: string,
@@ -14,7 +18,7 @@ export async function mark(
 ): Promise<Marked> {
   const { nowMs, trashLists, chunks } = inventory;
   const activeLists = trashLists.filter(({ markedAtMs }) => nowMs - markedAtMs < SWEEP_UNTIL_MS);
-  // An object written after the list, under the same name, is a new one and not marked.
+  // If an object was written after the list, it is a new object under a reused name, and the list does not apply to it.
   const isMarked = ({ key, modifiedAtMs }: StoredObject): boolean =>
     activeLists.some((list) => list.objects.has(key) && modifiedAtMs <= list.markedAtMs);
   const needed = new Set(retention.keep.flatMap(({ id }) => chunks.get(id) ?? []));

@@ -1,8 +1,9 @@
 /**
- * A pin protects a checkpoint, and everything that it depends on, from being deleted while it is restored: a restore may take
- * longer than the checkpoint has left.
+ * A pin is a small object in the store that keeps pruning from deleting a checkpoint, or anything that it depends on,
+ * while the checkpoint is being restored. Without a pin, an old checkpoint could expire in the middle of a long
+ * restore.
  *
- * Pins are optional, because a region must also be restorable from a store that cannot be written.
+ * A restore continues if it cannot write its pin, because a region must also be restorable from a read-only store.
  */
 import { AppError } from "@patina/base";
 import { canonicalBytes } from "../manifest/canonical-json.js";
@@ -12,10 +13,13 @@ import { GRACE_MS, PIN_FOR_MS } from "./gc-timing.js";
 import { readTrashLists } from "./trash-list.js";
 
 const RENEWALS = 3;
-/** Every renewal needs a number: enough for a thousand nodes that restore one checkpoint for three hours. */
+/**
+ * Each renewal writes a new numbered pin. This limit is enough for a thousand nodes that restore one checkpoint for
+ * three hours.
+ */
 const PINS_MAX = 9999;
 
-/** Pins the checkpoint while `work` runs. Throws `checkpoint-unknown` if the checkpoint may already be in deletion. */
+/** Pins the checkpoint while `work` runs. Throws `checkpoint-unknown` if its deletion may already have started. */
 export async function whilePinned<T>(
   objects: ObjectStore,
   cluster: string,
@@ -61,11 +65,12 @@ async function putPin(objects: ObjectStore, cluster: string, id: string): Promis
   });
 }
 
-/** A pin set after a sweep began cannot stop that sweep. */
+/** Throws if the checkpoint is already due for deletion, because a pin cannot stop a sweep that has started. */
 async function refuseSwept(objects: ObjectStore, cluster: string, id: string): Promise<void> {
   const nowMs = await objects.now();
   const isOld = (atMs: number): boolean => nowMs - atMs >= GRACE_MS - PIN_FOR_MS;
-  if (!isOld(partsOfId(id)?.takenAtMs ?? 0)) return; // No list that names it is old enough, and lists are large.
+  // Trash lists are large, so do not read them for a checkpoint that is too young to be on a list that is due.
+  if (!isOld(partsOfId(id)?.takenAtMs ?? 0)) return;
   const isSwept = (await readTrashLists(objects, cluster)).some((it) => it.manifests.has(id) && isOld(it.markedAtMs));
   if (!isSwept) return;
   throw new AppError("checkpoint-unknown", `${id} of ${cluster} is being deleted from ${objects.url}`, {

@@ -1,4 +1,8 @@
-/** One run of garbage collection: deletes what an earlier run marked, and marks what retention no longer keeps. */
+/**
+ * Prunes a cluster's old checkpoints, for an agent's daily maintenance and for `patina checkpoint prune`. Deletion
+ * takes two runs, so that it cannot race with an upload (see `gc-timing.ts`). Each run sweeps (deletes) what an earlier
+ * run put on a trash list, and then marks (lists) whatever the retention policy no longer keeps.
+ */
 import { AppError } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import { safetyObjections } from "../retention/safety-checks.js";
@@ -13,18 +17,22 @@ export interface Prune {
   readonly objects: ObjectStore;
   readonly cluster: string;
   readonly policy: RetentionName;
-  /** Checkpoints that the cluster's members have noted in their own database, independently of the store. */
+  /**
+   * The ids of the checkpoints that members have announced in their database. They are used to cross-check the store's
+   * listing.
+   */
   readonly noted: readonly string[];
-  /** Letters and digits that distinguish runs of the same moment. */
+  /** Letters and digits that distinguish simultaneous runs. They become part of the trash list's name. */
   readonly by: string;
   /** Only reports what would be deleted. */
   readonly isDryRun: boolean;
-  /** Ignores objections, and the limit on bases per run. */
+  /** Prunes even if a safety check fails, and lifts the limit on the number of bases per run. */
   readonly force: boolean;
 }
 
 export interface PruneReport extends Pick<Retention, "asOfMs" | "keep" | "go"> {
   readonly cluster: string;
+  /** The reasons why pruning looks unsafe, from `safety-checks.ts`. */
   readonly objections: readonly string[];
   readonly isDryRun: boolean;
   readonly marked: { readonly manifests: number; readonly objects: number };
@@ -33,7 +41,10 @@ export interface PruneReport extends Pick<Retention, "asOfMs" | "keep" | "go"> {
 
 const NOTHING = { manifests: 0, objects: 0, bytes: 0 };
 
-/** Throws `retention-refused` if there are objections, and `checkpoint-damaged`. Nothing is deleted then. */
+/**
+ * Throws `retention-refused` if a safety check fails, or `checkpoint-damaged` if a manifest is unreadable. In both
+ * cases nothing is deleted.
+ */
 export async function prune(run: Prune): Promise<PruneReport> {
   const { objects, cluster, noted, by, isDryRun, force } = run;
   const policy = RETENTION_POLICIES[run.policy];

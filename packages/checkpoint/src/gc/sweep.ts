@@ -1,7 +1,9 @@
 /**
- * The second phase of garbage collection: deletes what was marked a day ago and is still not needed. Manifests are deleted
- * first, each delta before its parent, and chunks last. So a kill at any point leaves complete checkpoints, and at worst unused
- * chunks, which the next run marks.
+ * The second phase of pruning old checkpoints. It deletes the objects that `mark.ts` put on a trash list at least a day
+ * ago, provided that they are still not needed.
+ *
+ * Manifests are deleted first, each delta before its parent, and chunks last. If the process is killed at any point,
+ * all remaining checkpoints are therefore complete. At worst some unused chunks remain, which the next run marks.
  */
 import { AppError } from "@patina/base";
 import { chunkPrefix, claimPrefix, manifestKey, pinPrefix, proofPrefix, checkpointOfKey } from "../manifest/keys.js";
@@ -15,11 +17,10 @@ import type { Inventory } from "./inventory.js";
 export interface Swept {
   readonly manifests: number;
   readonly objects: number;
-  /** Size in the store. */
+  /** The total size of the deleted chunks, as stored. */
   readonly bytes: number;
 }
 
-/** Deletions between two checks of the clock. */
 const DELETES_A_LOOK = 100;
 
 export async function sweep(
@@ -53,7 +54,10 @@ async function unneeded(
   return (await objects.list(chunkPrefix(cluster))).filter(({ key }) => !needed.has(key));
 }
 
-/** Deletes expired claims, pins, spares and trash lists, and the proofs and damage marks of deleted objects. */
+/**
+ * Deletes expired bookkeeping objects (claims, pins, spares and trash lists), and the test restore records and damage
+ * markers of deleted objects.
+ */
 async function removeAged(
   objects: ObjectStore,
   cluster: string,
@@ -74,8 +78,8 @@ async function removeAged(
 }
 
 /**
- * Stops after `SWEEP_MS_MAX`: a run that was suspended for long must not resume and delete objects that have been written again
- * since.
+ * Returns a delete function that fails once `SWEEP_MS_MAX` has passed. Otherwise a process that was suspended for days
+ * could resume, and delete objects that have been written again in the meantime.
  */
 function remover(objects: ObjectStore, beganMs: number): (key: string) => Promise<void> {
   let deletes = 0;

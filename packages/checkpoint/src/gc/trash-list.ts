@@ -1,6 +1,6 @@
 /**
- * Trash lists: the checkpoints and chunks that one run of garbage collection has marked. They are deleted a day later, unless
- * they are needed again by then.
+ * Reads and writes trash lists. A trash list is an object in the store that names the checkpoints and chunks which one
+ * pruning run has marked for deletion. Another run deletes them a day later, unless they are needed again by then.
  */
 import { z } from "zod";
 import { canonicalBytes } from "../manifest/canonical-json.js";
@@ -30,7 +30,7 @@ export interface Marked {
   readonly objects: readonly string[];
 }
 
-/** `by` distinguishes two runs of the same moment. */
+/** `by` becomes part of the list's key, so that two simultaneous runs write separate lists. */
 export async function writeTrashList(
   objects: ObjectStore,
   cluster: string,
@@ -41,7 +41,10 @@ export async function writeTrashList(
   await objects.putIfAbsent(trashKey(cluster, atMs, by), canonicalBytes(record));
 }
 
-/** All lists, oldest first. A damaged list counts as empty: it only permits deletions, and the next run marks its objects again. */
+/**
+ * Returns all lists, oldest first. A damaged list counts as empty, which only delays deletion until the next run marks
+ * its objects again.
+ */
 export async function readTrashLists(objects: ObjectStore, cluster: string): Promise<TrashList[]> {
   const lists: TrashList[] = [];
   for (const { key, modifiedAtMs } of await objects.list(trashPrefix(cluster))) {
@@ -56,6 +59,7 @@ async function readList(objects: ObjectStore, key: string): Promise<Marked | und
     const bytes = await objects.get(key);
     return bytes && trashListSchema.safeParse(jsonIn(bytes)).data;
   } catch (thrown) {
+    // This call rethrows any error that is not about damage.
     findingOf(thrown, key);
     return undefined;
   }

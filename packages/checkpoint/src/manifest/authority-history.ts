@@ -1,17 +1,24 @@
-/** What the owner records of a store say about rotations. */
+/**
+ * Works out which of a cluster's certificate authorities (CAs) have been replaced, and when. The source is the store's
+ * owner records (see `owner.ts`), each of which lists the CAs that its writer trusted. A restore uses the result to
+ * reject checkpoints that a host took after its CA was replaced.
+ */
 import { z } from "zod";
 
 export const ownerRecordSchema = z.object({
+  /** The fingerprints of the CAs that the writer trusted. */
   authorities: z.array(z.string()),
-  /** When the writer found that these authorities were replaced, by the store's clock. */
+  /** For each replaced CA, the time at which the writer noticed the replacement, by the store's clock. */
   ended: z.record(z.string(), z.number()).optional(),
-  /** An operator has declared `authorities` to be in use. */
+  /**
+   * Whether an operator has declared `authorities` to be in use, which cancels any earlier record of their replacement.
+   */
   adopted: z.boolean().optional(),
 });
 
 export type OwnerRecord = z.infer<typeof ownerRecordSchema>;
 
-/** By authority, since when members refuse its certificates. */
+/** Returns, for each replaced CA, the time since which members have rejected its certificates. */
 export function endedIn(oldestFirst: readonly OwnerRecord[]): Map<string, number> {
   const since = new Map<string, number>();
   for (const { authorities, ended = {}, adopted } of oldestFirst) {
@@ -22,8 +29,10 @@ export function endedIn(oldestFirst: readonly OwnerRecord[]): Map<string, number
 }
 
 /**
- * The authorities that a member has given up, and whose end has no record yet. Each is older than all that the member trusts, and was once
- * trusted beside one of them. So a host that has missed a round ends nothing.
+ * Returns the CAs that a member has stopped trusting, and whose replacement is not recorded yet.
+ *
+ * A CA counts only if it is older than all `trusted` CAs, and was once trusted together with one of them. Otherwise a
+ * host that missed a step of a rotation, and still trusts only the old CA, would declare the new CA to be replaced.
  */
 export function replacedBy(trusted: readonly string[], oldestFirst: readonly OwnerRecord[]): string[] {
   const first = oldestFirst.findIndex(({ authorities }) => authorities.some((it) => trusted.includes(it)));

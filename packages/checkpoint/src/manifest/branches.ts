@@ -1,6 +1,11 @@
 /**
- * Finds the most complete checkpoints. Dates cannot tell: an agent that is cut off, or that started empty, takes new checkpoints of
- * an old state. So the held versions are compared. A checkpoint that no other one includes is the tip of a branch.
+ * Finds the most complete checkpoints of a cluster, which a restore of `latest` uses. The newest checkpoint is not
+ * always the most complete, because an agent that is partitioned, or that started empty, takes new checkpoints of an
+ * old state.
+ *
+ * This file therefore compares the checkpoints' version vectors (`holdings`), which list the transactions that each
+ * contains. A checkpoint that is not contained in any other is called the tip of a branch. Usually there is only one
+ * tip.
  */
 import { Ranges } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
@@ -11,19 +16,26 @@ import { type IdParts, manifestKey } from "./keys.js";
 import { readLostWrites } from "./lost-writes.js";
 import { type Manifest, parseManifest } from "./manifest.js";
 
+/** What a listing of the store reveals about a checkpoint, without reading any object. */
 export interface CatalogEntry extends IdParts {
   readonly id: string;
-  /** The size of the manifest, not of the image: listing reads no object. */
+  /** The size of the manifest itself, not of the checkpoint's data. */
   readonly manifestBytes: number;
 }
 
 type Held = Pick<Manifest, "holdings">;
 
-/** The newest manifests that are compared: three hours of a busy region, or three days of a quiet one. */
+/**
+ * How many of the newest manifests are compared. This covers three hours of a busy region, or three days of a quiet
+ * one.
+ */
 export const COMPARED_MAX = 1000;
-/** Manifests grow with the number of members. */
+/** Their total size is limited too, because manifests grow with the number of members. */
 const COMPARED_BYTES_MAX = 32 * 2 ** 20;
-/** An agent that starts empty begins with a base. So the checkpoint before each of this many bases is compared, too. */
+/**
+ * The last checkpoint before each of this many bases is compared too. An agent that starts empty begins with a base, so
+ * the checkpoint before that base may be the last one with the real data.
+ */
 const BASES_MAX = 14;
 const READS_AT_ONCE = 16;
 
@@ -35,7 +47,10 @@ export function includes(whole: Held, part: Held): boolean {
   });
 }
 
-/** The states that no other one includes, the one with the most versions first. Of equal ones, the newest counts. */
+/**
+ * Returns the states that no other state includes, those with the most versions first. Among equal states, it keeps the
+ * newest.
+ */
 export function tipsOf<State extends Held>(newestFirst: readonly State[]): State[] {
   let tips: State[] = [];
   for (const state of newestFirst) {
@@ -49,9 +64,11 @@ function versionsIn({ holdings }: Held): number {
 }
 
 /**
- * The ids of the tips in the generation of the first entry. If that entry cannot be read, it is the only one, so that the caller
- * meets and reports its damage. The checkpoint that opened the generation competes too, if `isUsable` accepts it: all others may be
- * those of an empty agent.
+ * Returns the ids of the tips in the generation of the first entry. If that entry's manifest is unreadable, only its id
+ * is returned, so that the caller runs into the damage and reports it.
+ *
+ * The generation's initial checkpoint is compared too if `isUsable` accepts it, because all later checkpoints may come
+ * from an empty agent.
  */
 export async function findTips(
   objects: ObjectStore,
@@ -77,7 +94,8 @@ async function comparedOf(
 ): Promise<CatalogEntry[]> {
   const own = newestFirst.filter(({ generation }) => generation === newestFirst[0]?.generation);
   const beforeBases = new Set(own.filter((_, at) => own[at - 1]?.level === "base").slice(0, BASES_MAX));
-  // The members of a busy region take a thousand checkpoints before an operator acts on their finding.
+  // Always include checkpoints that are recorded as having writes which the members lack. A busy region can take a
+  // thousand newer checkpoints before an operator reacts to the warning.
   const notes = own[0] === undefined ? [] : await readLostWrites(objects, cluster, own[0].generation);
   const noted = new Set(notes.flatMap(({ id, cause }) => (cause === "ahead" ? id : [])));
   let bytes = 0;
@@ -88,7 +106,7 @@ async function comparedOf(
   });
 }
 
-/** Undefined for a manifest that is gone, damaged, forged or archived. Throws other errors of the store. */
+/** Returns undefined if the manifest is missing, damaged, forged or archived. Other store errors are thrown. */
 export async function ifReadable(objects: ObjectStore, cluster: string, id: string): Promise<Manifest | undefined> {
   try {
     const bytes = await objects.get(manifestKey(cluster, id));

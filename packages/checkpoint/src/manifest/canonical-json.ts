@@ -1,6 +1,7 @@
 /**
- * Writes equal values as the same text, so that a value can be named by its hash: sorted keys, no spaces, only safe integers,
- * and no undefined members. For the values in manifests these are the rules of RFC 8785.
+ * Serialises JSON so that equal values always give the same text, which lets a manifest be identified by its hash. The
+ * text has sorted keys and no spaces, omits undefined members, and allows only safe integers as numbers. For the values
+ * in manifests, these are the rules of RFC 8785.
  */
 import { createHash } from "node:crypto";
 import { AppError } from "@patina/base";

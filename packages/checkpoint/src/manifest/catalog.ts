@@ -1,4 +1,8 @@
-/** Lists a cluster's checkpoints and reads their manifests. */
+/**
+ * Lists a cluster's checkpoints in the object store, and reads their manifests (the objects that describe them). It
+ * also resolves an operator's choice, which can be an id, `latest` or a time, to one checkpoint. A checkpoint's chain
+ * is the base and the deltas that are needed to restore it.
+ */
 import { AppError, hlcToMs, readTime, TIME_FORMS } from "@patina/base";
 import { type CatalogEntry, findTips } from "./branches.js";
 import { newestAt } from "./future-dated.js";
@@ -17,19 +21,24 @@ import { type Manifest, parseManifest } from "./manifest.js";
 import type { ObjectStore } from "../object-store.js";
 import { isUnreadable } from "../store-failure.js";
 
+/** The most checkpoints that an error message lists. */
 const NAMED_MAX = 5;
 
-/** No intact chain is longer, since a new delta of a longer level, or a new base, ends each one long before. */
+/**
+ * A longer chain must be damaged, because a new base or a delta of a longer level starts a shorter chain long before
+ * this.
+ */
 const CHAIN_MAX = 1000;
 
-/** Where a list of checkpoints begins. It goes on through all later generations. */
+/** The point at which a listing starts. The listing continues through all later generations. */
 export interface Since {
   readonly generation: number;
   readonly takenAtMs?: number;
 }
 
 /**
- * Oldest first: by generation, then by time. A busy region keeps some 30,000 checkpoints, so routine work names `since` or `most`.
+ * Lists checkpoints oldest first: by generation, then by time. A busy region keeps about 30,000, so routine work should
+ * pass `since` or `most`.
  */
 export async function listCheckpoints(
   objects: ObjectStore,
@@ -49,9 +58,11 @@ export async function listCheckpoints(
 }
 
 /**
- * `which` is an id, "latest", or a time with its zone such as `2026-11-22T20:13:45Z`, which selects the most complete checkpoint not
- * after it. Throws `checkpoint-unknown` with the existing checkpoints, `checkpoint-damaged`, and `bad-request` for a time
- * without a zone.
+ * Reads the manifest that `which` selects. `which` is an id, "latest", or a time with a zone, such as
+ * `2026-11-22T20:13:45Z`. A time selects the most complete checkpoint that was taken up to then.
+ *
+ * Throws `checkpoint-unknown` (listing existing checkpoints), `checkpoint-damaged`, or `bad-request` for a time without
+ * a zone.
  */
 export async function readManifest(objects: ObjectStore, cluster: string, which: string): Promise<Manifest> {
   const id = await selectCheckpoint(objects, cluster, which);
@@ -61,7 +72,7 @@ export async function readManifest(objects: ObjectStore, cluster: string, which:
   throw await unknown(objects, cluster, which);
 }
 
-/** The id for `latest` or a time; anything else is returned as it is. */
+/** Resolves `latest` or a time to a checkpoint's id. Any other text is returned unchanged. */
 async function selectCheckpoint(objects: ObjectStore, cluster: string, which: string): Promise<string> {
   const { newest, listed } = await newestByDate(objects, cluster, which);
   const upToNewest = listed.slice(0, listed.findIndex(({ id }) => id === newest) + 1);
@@ -70,8 +81,8 @@ async function selectCheckpoint(objects: ObjectStore, cluster: string, which: st
 }
 
 /**
- * The last checkpoint that counts for `latest` or a time, and all checkpoints. Anything else is returned as it is, without a list.
- * Throws `checkpoint-unknown` and `bad-request`.
+ * For `latest` or a time, returns the id of the newest eligible checkpoint, and the listing from which it was chosen.
+ * Any other text is returned unchanged, with an empty listing. Throws `checkpoint-unknown` or `bad-request`.
  */
 export async function newestByDate(
   objects: ObjectStore,
@@ -87,16 +98,18 @@ export async function newestByDate(
   return { newest, listed };
 }
 
-/** Undefined for an id, for `latest`, and for any other text that is no time. */
+/** Parses `which` as a time. Returns undefined for an id, for `latest`, and for any other text that is not a time. */
 export async function timeOf(objects: ObjectStore, which: string): Promise<number | undefined> {
   if (which === "latest" || isManifestId(which)) return undefined;
-  // A date needs no clock, and a directory that cannot be written has none.
+  // Only a relative time needs the store's clock. Avoid reading it otherwise, since that fails in a directory that
+  // cannot be written.
   return readTime(which, { nowMs: /^\d{4}-/.test(which) ? 0 : await objects.now() })?.atMs;
 }
 
 /**
- * The newest checkpoint at `atMs`, or now. A generation without a checkpoint of its own has the one that it began with: newer
- * checkpoints of the previous generation hold the data that was rolled back.
+ * Returns the checkpoint that was newest at `atMs`, or now. If the generation of that time has no checkpoint yet, the
+ * result is its initial checkpoint. The previous generation's last checkpoints would be wrong, because they hold the
+ * data that was rolled back.
  */
 async function seek(
   objects: ObjectStore,
@@ -121,7 +134,10 @@ async function seek(
   );
 }
 
-/** The manifests to restore in order for a checkpoint: its base, the deltas between, and its own. */
+/**
+ * Returns the manifests that are needed to restore a checkpoint, in order: its base, the deltas in between, and its
+ * own.
+ */
 export async function readChain(objects: ObjectStore, cluster: string, which: string): Promise<Manifest[]> {
   const chain = [await readManifest(objects, cluster, which)];
   for (let first = chain[0]; first !== undefined && first.parent !== null; first = chain[0]) {
@@ -136,7 +152,10 @@ export async function readChain(objects: ObjectStore, cluster: string, which: st
   return chain;
 }
 
-/** S3 tells the time in whole seconds, so a checkpoint of the very second may have writes after `atMs`. Its latest stamp tells. */
+/**
+ * S3 reports its time in whole seconds, so a checkpoint from the same second as `atMs` may contain later writes. This
+ * function drops such a checkpoint if the timestamp of its latest write is after `atMs`.
+ */
 async function withoutLaterWrites(
   objects: ObjectStore,
   cluster: string,

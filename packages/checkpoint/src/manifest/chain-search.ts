@@ -1,6 +1,10 @@
 /**
- * Finds the most complete checkpoints that can be restored. Only a restore shows whether they can, so the caller tries the chains in the
- * order given here, and reports the damage that it meets. Every later checkpoint that builds on a damaged one is then left out.
+ * Searches for the most complete checkpoints that can be restored when some may be damaged. A chain is a base (a full
+ * checkpoint) and the deltas that follow it.
+ *
+ * Only an actual restore shows whether a chain is intact, so the search works with its caller in a loop. The caller
+ * gets chains from `next`, tries to restore them, and reports any damage to `reject`. The following call of `next`
+ * leaves out the damaged checkpoint, and every checkpoint that builds on it.
  */
 import { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
@@ -16,7 +20,7 @@ import type { Manifest } from "./manifest.js";
 import { textAt } from "./spare.js";
 import { isSuperseded } from "./superseded.js";
 
-/** A checkpoint that was tried, or whose manifest was read, and that cannot be restored. */
+/** A checkpoint that turned out to be damaged, either during a restore or when its manifest was read. */
 export interface Damaged {
   readonly checkpoint: string;
   readonly reason: string;
@@ -25,20 +29,26 @@ export interface Damaged {
 /** The manifests to restore in order: a base, and the deltas after it. */
 export type Chain = readonly Manifest[];
 
-/** The chain of each branch, the most complete first. Usually there is one. */
+/**
+ * One chain for each branch, the most complete first. There are several only if checkpoints have diverged, as in a
+ * network partition.
+ */
 export type Branches = readonly [Chain, ...Chain[]];
 
-/** Chains to try. Each try reads whole checkpoints, and a store that damages everything must not keep the caller for hours. */
+/**
+ * The most restore attempts. Each reads whole checkpoints, so a store that damages everything could otherwise take
+ * hours.
+ */
 const TRIES_MAX = 10;
-/** Manifests read ahead while looking for a checkpoint that does not build on a damaged one. */
+/** How many manifests are read in one batch while looking for a checkpoint that does not build on a damaged one. */
 const READ_AHEAD = 64;
-/** The newest proofs whose bases are looked for. */
+/** How many of the newest proofs (records of successful test restores) `findVanished` examines. */
 const PROOFS_MAX = 3;
 
 export class ChainSearch {
-  /** In the order in which the damage was found, so the newest checkpoint comes first. */
+  /** The damaged checkpoints in the order in which they were found, so the newest comes first. */
   readonly damaged: Damaged[] = [];
-  /** The readable last checkpoints of the branches that the last `lossesOf` has found lost. */
+  /** The last checkpoint of each lost branch, if its manifest is readable. Each call of `lossesOf` sets this field. */
   lostTips: Manifest[] = [];
   readonly #objects: ObjectStore;
   readonly #cluster: string;
@@ -51,7 +61,7 @@ export class ChainSearch {
   #firstError: AppError | undefined;
   #tries = 0;
 
-  /** `candidates` are checkpoints, newest first, or the id of the only one. */
+  /** `candidates` is either a list of checkpoints, newest first, or the id of the only checkpoint to try. */
   constructor(objects: ObjectStore, cluster: string, candidates: readonly CatalogEntry[] | string) {
     this.#objects = objects;
     this.#cluster = cluster;
@@ -71,7 +81,10 @@ export class ChainSearch {
     return search;
   }
 
-  /** Notes as damaged the generation's bases that are newer than all candidates, and of which only the proof is left. */
+  /**
+   * Detects bases that have disappeared from the store. If a test restore's record names a base of this generation that
+   * is newer than all candidates, and its manifest is gone, the base is recorded as damaged.
+   */
   async findVanished(generation: number): Promise<void> {
     const candidates = this.#candidates;
     if (typeof candidates === "string") return;
@@ -83,16 +96,20 @@ export class ChainSearch {
       const base = checkpointOfKey(proof.key) ?? "";
       if (base <= after || partsOfId(base)?.generation !== generation) continue;
       const key = manifestKey(this.#cluster, base);
-      // A proof that the store's key does not open may be forged.
-      if ((await this.#objects.head(key)) !== undefined || ((await textAt(this.#objects, proof.key)) ?? "") === "")
-        continue;
+      if ((await this.#objects.head(key)) !== undefined) continue;
+      // Ignore a proof that cannot be authenticated with the store's key, because it may be forged.
+      const proofText = (await textAt(this.#objects, proof.key)) ?? "";
+      if (proofText === "") continue;
       this.reject(base, damageError(missing(key, "the manifest of a base that a test restore has verified")));
     }
   }
 
-  /** The damage that costs a restore of these chains any writes. Call it after the `next` that offered them. */
+  /**
+   * Returns the damaged checkpoints because of which a restore of these chains loses writes. Call it after the `next`
+   * that returned the chains.
+   */
   async lossesOf(restored: readonly Chain[]): Promise<Damaged[]> {
-    // A checkpoint has all writes of its parent, so only the last ones are compared.
+    // A checkpoint contains all writes of its parent, so it is enough to compare the last one of each excluded branch.
     const parents = new Set([...this.#leftOut].map((id) => this.#parents.get(id)));
     const last = [...this.#leftOut].filter((id) => !parents.has(id));
     const lost = new Set<string>();
@@ -108,13 +125,16 @@ export class ChainSearch {
     return causes.length === 0 && lost.size > 0 ? [...this.damaged] : causes;
   }
 
-  /** Undefined if no further checkpoint is worth a try. */
+  /** Returns the chains to try next, or undefined if there are no candidates or attempts left. */
   async next(): Promise<Branches | undefined> {
     if (this.#tries++ >= TRIES_MAX) return undefined;
     return this.#branchesAmong(this.#candidates);
   }
 
-  /** Like the last `next`, but no refused checkpoint is a tip. Others may still build on one, since their takers held its versions. */
+  /**
+   * Repeats the last `next`, but never chooses a rejected checkpoint as the end of a chain. A chain may still pass
+   * through one, because the agent that took the later checkpoint already had those writes.
+   */
   async without(isRefused: (manifest: Manifest) => boolean): Promise<Branches | undefined> {
     const candidates = this.#candidates;
     if (typeof candidates === "string") return undefined;
@@ -127,7 +147,7 @@ export class ChainSearch {
   }
 
   async #branchesAmong(candidates: readonly CatalogEntry[] | string): Promise<Branches | undefined> {
-    // Each round that fails rules out a candidate.
+    // The loop terminates, because each failed round rules out a candidate.
     for (let tips = await this.#tips(candidates); tips.length > 0; tips = await this.#tips(candidates)) {
       const chains: Chain[] = [];
       for (const id of tips) {
@@ -169,7 +189,7 @@ export class ChainSearch {
     return usable;
   }
 
-  /** Notes why a checkpoint cannot be restored. Rethrows errors that are not about damage. */
+  /** Records why a checkpoint cannot be restored. Rethrows errors that are not about damage. */
   reject(checkpoint: string, thrown: unknown): void {
     if (!isDamage(thrown)) throw thrown;
     const damaged = { checkpoint: damagedCheckpoint(thrown) ?? checkpoint, reason: thrown.message };
@@ -179,7 +199,7 @@ export class ChainSearch {
     this.#firstError ??= thrown;
   }
 
-  /** The error for the case that `next` has found nothing. */
+  /** The error to throw when `next` has returned undefined. */
   get exhausted(): AppError {
     const [first = { checkpoint: "", reason: "it does not exist" }] = this.damaged;
     const candidates = this.#candidates;
@@ -222,8 +242,9 @@ export class ChainSearch {
 }
 
 /**
- * A checkpoint and all before it, newest first. Checkpoints that a rollback discarded are left out: before a generation comes
- * the checkpoint that it began with.
+ * Returns the checkpoint `first` and all that precede it, newest first. At the start of a generation, the history
+ * continues from the checkpoint that the generation was restored from. Checkpoints that a rollback discarded are
+ * therefore left out.
  */
 async function notAfter(
   objects: ObjectStore,
@@ -232,7 +253,7 @@ async function notAfter(
   first: string,
 ): Promise<CatalogEntry[]> {
   let found: CatalogEntry[] = [];
-  // Generations must fall, so that a wrong record cannot lead in a circle.
+  // Each step must reach an earlier generation, so that a wrong record cannot cause an endless loop.
   for (let id = first, before = Infinity; ; id = (await openedBy(objects, cluster, before)) ?? "") {
     while (partsOfId(id)?.generation === OPENING) {
       found = found.concat(newestFirst.filter((it) => it.id === id));

@@ -1,38 +1,46 @@
 /**
- * Finds a cluster's current generation from everything in its store. The generation's record may be missing: after a store was
- * emptied or damaged, the members continue in their generation and fill the store again.
+ * Finds a cluster's current generation in the object store. A generation is the numbered period between two restores,
+ * and an agent that finds a newer one than its own must replace its data.
+ *
+ * Each restore writes a record of the generation that it starts, but that record can be lost. For example, if the
+ * bucket is emptied, the members stay in their generation and simply write new checkpoints. This file therefore
+ * considers both the records and the generation numbers in the checkpoints' ids.
  */
 import { listCheckpoints, readManifest } from "./catalog.js";
 import { type GenerationRecord, keptGeneration, latestGeneration, recordedGeneration } from "./generation.js";
 import type { ObjectStore } from "../object-store.js";
 import { isDamage } from "../store-failure.js";
 
-/** More than one, since a stranger's file may lie among the manifests. */
+/** How many keys each listing requests. One is not enough, because an unrelated file may lie among the manifests. */
 const LOOKED_AT_MAX = 10;
 
 export interface CurrentGeneration {
   readonly generation: number;
-  /** Undefined if the record is lost. The checkpoint that the generation began with is then unknown. */
+  /** The generation's record, which names its initial checkpoint. Undefined if the record is lost. */
   readonly opened: GenerationRecord | undefined;
 }
 
 /**
- * The newest generation of any record or checkpoint; 0 for an empty store. Reads names only, so that a damaged object does not
- * prevent opening the next generation.
+ * Returns the highest generation of any record or checkpoint, or 0 for an empty store. It relies on their keys rather
+ * than their content, so that a damaged object cannot prevent a restore from starting the next generation.
  */
 export async function newestGeneration(objects: ObjectStore, cluster: string): Promise<number> {
   return newestFrom(objects, cluster, await keptGeneration(objects, cluster));
 }
 
-/** Keys are listed in rising order only, so this asks for the first checkpoints after one generation, until there are none. */
+/**
+ * Returns the highest generation that has a checkpoint, or `known` if none is higher. A store lists keys only in
+ * ascending order, so the function keeps asking for the first checkpoints of a later generation until there are none.
+ */
 async function newestFrom(objects: ObjectStore, cluster: string, known: number): Promise<number> {
   const next = (await listCheckpoints(objects, cluster, { generation: known + 1 }, LOOKED_AT_MAX)).at(-1);
   return next === undefined ? known : newestFrom(objects, cluster, next.generation);
 }
 
 /**
- * The current generation, or undefined if it is `known` or older; records are not read then and may be damaged. Throws
- * `checkpoint-damaged` if neither the record nor a checkpoint of the generation can be read.
+ * Returns the current generation if it is newer than `known`. Otherwise it returns undefined without reading any
+ * record, so damage does not matter. Throws `checkpoint-damaged` if neither the newer generation's record nor its
+ * checkpoint can be read.
  */
 export async function generationAfter(
   objects: ObjectStore,
@@ -44,9 +52,10 @@ export async function generationAfter(
   if (generation <= known) return undefined;
   const opened = generation === recorded ? await unlessDamaged(objects, cluster) : undefined;
   if (opened !== undefined) return { generation, opened };
+  // The record is missing or damaged, so a checkpoint has to confirm that the generation exists.
   const newest = (await listCheckpoints(objects, cluster, { generation })).at(-1);
   if (newest === undefined) return { generation: recorded, opened: await latestGeneration(objects, cluster) };
-  // Names are not proof of anything, so the manifest is read and checked.
+  // A stray or forged object could have such a key, so read the manifest, which also verifies it.
   return { generation: (await readManifest(objects, cluster, newest.id)).generation, opened };
 }
 

@@ -1,4 +1,8 @@
-/** Describes a damaged or missing object: its key, what was expected and what was found. */
+/**
+ * Describes a damaged or missing object of a checkpoint: its key, what was expected, and what was found. Verification
+ * collects such findings in a list, whereas a restore throws the first one as an error. This file converts between the
+ * two forms.
+ */
 import { AppError } from "@patina/base";
 import { isDamage } from "../store-failure.js";
 
@@ -18,7 +22,10 @@ export function damaged(object: string, expected: string, got: string): Finding 
   return { object, problem: "damaged", expected, got };
 }
 
-/** The finding that an error describes. Rethrows errors that are not about damage. */
+/**
+ * Converts an error about damage to a finding, and rethrows any other error. `object` is used if the error names no
+ * key.
+ */
 export function findingOf(error: unknown, object: string): Finding {
   if (!isDamage(error)) throw error;
   const { object: named = object, problem, expected = "the whole object", got = error.message } = error.details;
@@ -26,7 +33,10 @@ export function findingOf(error: unknown, object: string): Finding {
   return damaged(String(named), String(expected), String(got));
 }
 
-/** Names the checkpoint that an error of a restore is about, since a restore reads a chain of them. */
+/**
+ * Adds a checkpoint's id to an error about damage. A restore reads a whole chain, and its caller must know which part
+ * failed.
+ */
 export function damageIn(checkpoint: string, thrown: unknown): unknown {
   if (!isDamage(thrown)) return thrown;
   const { code, message, hint, details } = thrown;
@@ -37,12 +47,15 @@ export function damageIn(checkpoint: string, thrown: unknown): unknown {
   });
 }
 
-/** The checkpoint that `damageIn` has named. */
+/** Returns the checkpoint id that `damageIn` added to the error. */
 export function damagedCheckpoint({ details }: AppError): string | undefined {
   return typeof details["checkpoint"] === "string" ? details["checkpoint"] : undefined;
 }
 
-/** Only an operator may choose an older checkpoint in place of a damaged one. */
+/**
+ * Converts a finding to an error. The hint leaves the next step to the operator, who alone may choose an older
+ * checkpoint.
+ */
 export function damageError({ object, problem, expected, got }: Finding): AppError {
   return new AppError("checkpoint-damaged", `${object} is ${problem}: expected ${expected}, got ${got}`, {
     hint: "Restore another checkpoint; `patina checkpoint verify` shows which ones are intact.",

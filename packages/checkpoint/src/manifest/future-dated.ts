@@ -1,6 +1,7 @@
 /**
- * Checkpoints that a wrong clock dated in the future. They do not count as the newest until that time has come: otherwise no
- * other checkpoint would be taken, restored or tested until then.
+ * Recognises checkpoints that a wrong clock has dated in the future. Such a checkpoint does not count as the newest
+ * until its date has come. Otherwise, one checkpoint dated next year would keep all others from being taken, restored
+ * or tested for a year.
  */
 import type { IdParts } from "./keys.js";
 
@@ -11,7 +12,7 @@ export function isFutureDated(takenAtMs: number, nowMs: number): boolean {
   return takenAtMs - nowMs > CLOCK_DIFFERENCE_MAX_MS;
 }
 
-/** The newest checkpoint that is not dated in the future. If all are, the last one. */
+/** Returns the newest checkpoint that is not dated in the future, or the last checkpoint if all of them are. */
 export function newestAt<Dated extends Pick<IdParts, "takenAtMs">>(
   oldestFirst: readonly Dated[],
   nowMs: number,

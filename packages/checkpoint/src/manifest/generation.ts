@@ -1,6 +1,10 @@
 /**
- * Generations: restoring a whole region opens a new one, and all members refuse the old one. The record is create-only, so if
- * two operators restore at once, one opens the generation and the other learns what was opened.
+ * Reads and writes the generation records in the object store. A generation is the numbered period between two restores
+ * of a cluster. A restore commits by creating the next generation's record, after which all members reject data from
+ * the old generation.
+ *
+ * A record is never overwritten. If two operators restore at once, one of them opens the generation, and the other gets
+ * an error that describes the winning restore.
  */
 import { AppError } from "@patina/base";
 import { z } from "zod";
@@ -14,28 +18,32 @@ const generationSchema = z.object({
   fmt: z.literal(1),
   cluster: z.string(),
   generation: z.number().int().positive(),
-  /** The generation before it. */
+  /** The number of the previous generation. */
   parent: z.number().int().nonnegative(),
   reason: z.string(),
-  /** The checkpoint that it starts from; null if it starts empty. */
+  /** The id of the generation's initial checkpoint, or null if the generation starts empty. */
   manifestId: z.string().nullable(),
-  /** All stamps written in this generation are greater. In decimal. */
+  /** A timestamp in decimal. All writes in this generation have greater timestamps. */
   floor: z.string().regex(/^\d{1,20}$/),
   atMs: z.number().int().nonnegative(),
   by: z.string(),
-  /** What the command needs to go on after an interruption, as JSON. Agents do not read it. */
+  /** The JSON state that the restore command needs to resume after an interruption. Agents do not read it. */
   resume: z.string().optional(),
-  /** Checkpoints of hosts that were shut out. Agents put their rows aside. */
+  /**
+   * The ids of checkpoints that were rejected because their host was revoked or its CA replaced. Agents save their rows
+   * in a file.
+   */
   refused: z.array(z.string()).optional(),
 });
 
 export type GenerationRecord = z.infer<typeof generationSchema>;
 
+/** The fields of a new record, as described in `generationSchema`. */
 export interface OpenGeneration {
   readonly generation: number;
   readonly parent: number;
   readonly reason: string;
-  /** Undefined if it starts empty. */
+  /** Undefined if the generation starts empty. */
   readonly manifestId?: string | undefined;
   readonly floor: string;
   readonly atMs: number;
@@ -43,7 +51,9 @@ export interface OpenGeneration {
   readonly resume?: string;
 }
 
-/** Throws `checkpoint-conflict` with the existing record, unless that is identical. */
+/**
+ * Creates a generation's record. Throws `checkpoint-conflict` if a different record for that generation already exists.
+ */
 export async function openGeneration(
   objects: ObjectStore,
   cluster: string,
@@ -58,7 +68,7 @@ export async function openGeneration(
   const bytes = withChecksum(record);
   if ((await objects.putIfAbsent(key, bytes)) === "created") return record;
   const existing = await readGeneration(objects, cluster, generation);
-  // The record is ours: only its acknowledgement was lost.
+  // An identical record is our own: an earlier attempt succeeded, but its response was lost.
   if (Buffer.from(withChecksum(existing)).equals(bytes)) return record;
   throw conflict(existing);
 }
@@ -69,18 +79,21 @@ export async function latestGeneration(objects: ObjectStore, cluster: string): P
   return newest === 0 ? undefined : readGeneration(objects, cluster, newest);
 }
 
-/** The newest generation with a record, readable or not; 0 without any record. */
+/** Returns the number of the newest generation that has a record, readable or not, or 0 if there is no record. */
 export async function recordedGeneration(objects: ObjectStore, cluster: string): Promise<number> {
   const records = await objects.list(generationPrefix(cluster));
   return Math.max(0, ...records.map(({ key }) => generationOfKey(key) ?? 0));
 }
 
-/** Like `recordedGeneration`, but a record that is left only as a copy counts, too. That costs two more requests. */
+/**
+ * Like `recordedGeneration`, but also counts a record that survives only as a copy (see `spare.ts`). That costs two
+ * more requests.
+ */
 export async function keptGeneration(objects: ObjectStore, cluster: string): Promise<number> {
   return Math.max(await recordedGeneration(objects, cluster), sparedGeneration(await readSpare(objects, cluster)));
 }
 
-/** 0 if the spare has no generation's record. */
+/** Returns the newest generation whose record has a copy in the spare, or 0 if there is none. */
 export function sparedGeneration({ copies }: Spare): number {
   return Math.max(0, ...copies.map(({ key }) => generationOfKey(key) ?? 0));
 }
@@ -107,7 +120,10 @@ async function readGeneration(objects: ObjectStore, cluster: string, generation:
   throw unreadable(damaged(key, expected, `that of generation ${record.generation} of ${record.cluster}`));
 }
 
-/** Uses the copy of a record that is missing or damaged. Throws `checkpoint-forged` if there is none in a sealed store. */
+/**
+ * Reads a record, and falls back on its copy if it is missing or damaged. Throws `checkpoint-forged` if the record
+ * fails authentication in a signed or encrypted store, and has no copy.
+ */
 async function textOfRecord(objects: ObjectStore, cluster: string, key: string): Promise<string | undefined> {
   const found = await objects.get(key).catch((thrown: unknown) => {
     if (isUnreadable(thrown)) return thrown;
@@ -124,7 +140,10 @@ export function jsonIn(bytes: Uint8Array): unknown {
   return jsonOf(Buffer.from(bytes).toString("utf8"));
 }
 
-/** Another checkpoint does not help here, but the next generation has its own record. */
+/**
+ * The usual hint, to choose another checkpoint, does not help with a damaged record. Opening the next generation writes
+ * a new one.
+ */
 function unreadable(finding: Finding): AppError {
   const { code, message, details } = damageError(finding);
   return new AppError(code, message, {

@@ -1,4 +1,9 @@
-/** Keeps a cluster's records readable without overwriting or deleting anything: renews their spare, and puts missing ones back from it. */
+/**
+ * Maintains the small records that a cluster keeps beside its checkpoints: the newest generation's record, the owner
+ * records and the revocation notices. A new checkpoint cannot replace them, so they are copied into an object called
+ * the spare (see `spare.ts`). The agents' five-minute check calls this file to renew the spare, and to recreate missing
+ * records from it. Nothing is overwritten or deleted.
+ */
 import type { ObjectStore } from "../object-store.js";
 import { recordedGeneration, sparedGeneration } from "./generation.js";
 import { generationKey, noticeKey, noticePrefix, ownerPrefix } from "./keys.js";
@@ -6,18 +11,27 @@ import { NOTICE } from "./revocation-notices.js";
 import { type Copy, readSpare, textAt, textsOf, writeSpare } from "./spare.js";
 
 export interface KeptRecords {
-  /** The keys of records that were missing, and are back. */
+  /** The keys of records that were missing and have been recreated. */
   readonly putBack: readonly string[];
-  /** The keys of damaged records. Readers use their copies, or do without. */
+  /** The keys of damaged records. Readers use a copy instead if there is one. */
   readonly damaged: readonly string[];
 }
 
-/** Far below the shortest expiry rule that is supported, which is a week. */
+/**
+ * The spare is rewritten daily, long before a bucket's expiry rule can delete it. The shortest supported rule is a
+ * week.
+ */
 const RENEW_AFTER_MS = 86_400_000;
-/** A spare keeps the newest notices. Hosts that were revoked before those have no valid certificate any more. */
+/**
+ * A spare keeps only this many of the newest notices. Hosts that were revoked earlier no longer have a valid
+ * certificate.
+ */
 const NOTICES_MAX = 10_000;
 
-/** `revoked`: nodes that need a notice, beside those that had one. The number of requests depends only on the number of owner records. */
+/**
+ * `revoked` lists the nodes that need a revocation notice, in addition to those in the spare. The number of requests
+ * depends only on the number of owner records.
+ */
 export async function keepRecords(
   objects: ObjectStore,
   cluster: string,

@@ -1,37 +1,41 @@
 /**
- * The layout of an object store. It is an interface: a checkpoint outlives the release that took it.
+ * Builds and parses the keys of all objects that a cluster keeps in the object store. The layout must stay compatible
+ * between releases, because a checkpoint outlives the release that took it. All keys start with `v1/<cluster>/`:
  *
- *     v1/<cluster>/m/<id>.json                     a manifest. A checkpoint exists once its manifest is published.
- *                                                  The id is g<generation>-<time>-<level>-<hash>, so that later ones sort last.
- *     v1/<cluster>/img/<first 2 of name>/<name>    a chunk of an image or a delta, named by its content (ObjectStore.contentName)
- *                                                  <name>.<copy>: one of several objects of that content, see `upload.ts`
- *     v1/<cluster>/damaged/<first 2 of name>/<name>.json   marks that chunk's object as damaged
- *     v1/<cluster>/claims/<generation>-<work>-<period>/<attempt>.json   which member does the work of a period
- *     v1/<cluster>/claims/probes/<random>.json     shows a command which store an agent uses; pruned like a claim
- *     v1/<cluster>/epochs/<10 digits>.json         the record that opened a generation
- *     v1/<cluster>/finished/<10 digits>.json       says that the command which opened that generation ran to its end
- *     v1/<cluster>/owners/<6 digits>.json          certificate authorities of the fleet that may write here, and the ends of replaced ones
- *     v1/<cluster>/revoked/<node>.json             tells a host that it was revoked
- *     v1/<cluster>/spare/<10 digits, falling>.json   copies of the records of the newest generation, the owners and the notices
- *     v1/<cluster>/claims/waiting/<generation>/<minute>.json   says why agents without data wait; pruned like a claim
- *     v1/<cluster>/damaged/m/<id>.json             marks a checkpoint whose intact objects do not give its rows
- *     v1/<cluster>/v/<id of a base>/<time>-<node>.json   a proof: the record of a test restore
- *     v1/<cluster>/lost/<generation>/<id>.json     the versions of a checkpoint with writes that the members may lack
- *     v1/<cluster>/pins/<id>/<n>.json              marks a checkpoint that is being restored
- *     v1/<cluster>/trash/<time>-<by>.json          a trash list: what is deleted a day later
+ *     m/<id>.json                       a manifest, which describes a checkpoint and makes it exist. The id is
+ *                                       g<generation>-<time>-<level>-<hash>, so later checkpoints sort last
+ *     img/<first 2 of name>/<name>      a chunk of an image or a delta, named by its content (`contentName`).
+ *                                       <name>.<copy> is one of several objects with that content: see `upload.ts`
+ *     damaged/<first 2 of name>/<name>.json    marks that chunk's object as damaged
+ *     damaged/m/<id>.json               marks a checkpoint that restores the wrong rows from intact objects
+ *     claims/<generation>-<work>-<period>/<attempt>.json    says which member does the work of a period
+ *     claims/probes/<random>.json       shows a command which store an agent uses; pruned like a claim
+ *     claims/waiting/<generation>/<minute>.json    says why agents without data are waiting; pruned like a claim
+ *     epochs/<10 digits>.json           the record that opened a generation (the period between two restores)
+ *     finished/<10 digits>.json         says that the command which opened that generation has finished
+ *     owners/<6 digits>.json            the CAs of the fleet that may write here, and when old CAs were replaced
+ *     revoked/<node>.json               a notice that tells a host that it has been revoked
+ *     spare/<10 digits, descending>.json    copies of the newest generation record, the owners and the notices
+ *     v/<id of a base>/<time>-<node>.json    a proof, which is the record of a successful test restore
+ *     lost/<generation>/<id>.json       the versions of a checkpoint with writes that the members may lack
+ *     pins/<id>/<n>.json                protects a checkpoint that is being restored
+ *     trash/<time>-<by>.json            a trash list, which names objects that will be deleted a day later
  */
 import { AppError, assert } from "@patina/base";
 
 const CLUSTER = /^[a-z0-9_][a-z0-9._-]{0,62}$/;
 const MANIFEST_ID = /^g(\d{6})-(\d{8}T\d{6}\.\d{3}Z)-(base|d[0-2])-[0-9a-f]{16}$/;
 
-/** From the longest to the shortest. A delta applies to the newest checkpoint of its own level or a longer one. */
+/**
+ * The kinds of checkpoint, from the longest interval to the shortest. A base is a full checkpoint, and the others are
+ * deltas. A delta builds on the newest checkpoint of its own level or a longer one.
+ */
 export const LEVELS = ["base", "d2", "d1", "d0"] as const;
 export type Level = (typeof LEVELS)[number];
 
 /**
- * The generation in the id of an opening: the state that a restore prepares for the next generation. No cluster has this
- * generation, so an opening means nothing until a generation's record names it.
+ * The generation number in the id of an initial checkpoint, which is the state that a restore prepares for the next
+ * generation. No cluster has generation 0, so such a checkpoint has no effect until a generation's record names it.
  */
 export const OPENING = 0;
 
@@ -53,7 +57,9 @@ export function manifestKey(cluster: string, id: string): string {
   return `${manifestPrefix(cluster)}${id}.json`;
 }
 
-/** A text that sorts just before the keys of a generation's manifests, or of those taken from a time on. */
+/**
+ * Returns a starting point for a listing. It sorts just before the manifests that the generation has from `sinceMs` on.
+ */
 export function beforeManifests(cluster: string, generation: number, sinceMs = 0): string {
   return `${manifestPrefix(cluster)}g${String(generation).padStart(6, "0")}-${idTime(Math.max(0, Math.floor(sinceMs)))}`;
 }
@@ -100,13 +106,13 @@ export function damagedPrefix(cluster: string): string {
   return `${clusterPrefix(cluster)}damaged/`;
 }
 
-/** The key of the mark for a damaged chunk; undefined if `key` is not a chunk's. */
+/** Returns the key of a chunk's damage marker, or undefined if `key` does not belong to a chunk. */
 export function damagedKey(cluster: string, key: string): string | undefined {
   const prefix = chunkPrefix(cluster);
   return key.startsWith(prefix) ? `${damagedPrefix(cluster)}${key.slice(prefix.length)}.json` : undefined;
 }
 
-/** The key of the chunk that a mark refers to. */
+/** Returns the key of the chunk that a damage marker refers to. */
 export function chunkOfDamagedKey(cluster: string, key: string): string {
   return chunkPrefix(cluster) + key.slice(damagedPrefix(cluster).length).replace(/\.json$/, "");
 }
@@ -165,7 +171,7 @@ export function generationPrefix(cluster: string): string {
   return `${clusterPrefix(cluster)}epochs/`;
 }
 
-/** Padded, so that names sort like numbers. */
+/** The number is padded with zeros, so that the keys sort in numeric order. */
 export function generationKey(cluster: string, generation: number): string {
   assert(Number.isSafeInteger(generation) && generation >= 0 && generation < 1e10, "a generation has 10 digits");
   return `${generationPrefix(cluster)}${String(generation).padStart(10, "0")}.json`;
@@ -231,5 +237,5 @@ function clusterPrefix(cluster: string): string {
   });
 }
 
-/** Matches the keys of data, which is named by its hash. All other objects are records. */
+/** Matches the keys of chunks, which are named by their hash. All other objects are called records. */
 export const CONTENT_NAMED = /\/[0-9a-f]{2}\/[0-9a-f]{64}(\.\d+)?$/;

@@ -1,21 +1,23 @@
 /**
- * A view of a store for one command. Its steps each choose checkpoints, from a list of 30,000 and by a thousand manifests, so the view
- * keeps both. The steps then also agree on what `latest` is.
+ * Wraps an object store with a cache of one cluster's checkpoint listing and manifests, for the duration of one
+ * command. Several steps of a command such as a restore select checkpoints, and each would otherwise list 30,000 keys
+ * and read a thousand manifests. The cache also makes all steps agree on which checkpoint is `latest`.
  */
 import { guardWrites } from "../guarded-object-store.js";
 import type { ObjectStore, StoredObject } from "../object-store.js";
 import { manifestPrefix } from "./keys.js";
 
-/** Further manifests are read each time. */
+/** The size of the manifest cache. Once it is full, other manifests are read from the store each time. */
 const KEPT_BYTES_MAX = 64 * 2 ** 20;
 
-/** The view does not list checkpoints that are taken after its first whole list. */
+/** Checkpoints that are taken after the first complete listing do not appear in the wrapper's listings. */
 export function listedOnce(objects: ObjectStore, cluster: string): ObjectStore {
   const manifests = manifestPrefix(cluster);
   const kept = new Map<string, Uint8Array>();
   let keptBytes = 0;
   let listed: readonly StoredObject[] | undefined;
   return {
+    // With a guard that permits everything, this simply forwards the remaining methods.
     ...guardWrites(objects, async () => undefined),
     list: async (prefix, range = {}) => {
       const { after = "", most } = range;

@@ -1,7 +1,10 @@
 /**
- * Notes of checkpoints with writes that the members may lack: a starting agent could not restore one, or a member has found one that is
- * ahead of its own data. Later checkpoints would hide that loss. So a note counts until the members hold its writes, or an operator's
- * restore opens the next generation. Until then a restore compares the noted checkpoint, and pruning keeps it, whatever its age.
+ * Reads and writes the notes under `lost/`, each of which names a checkpoint with writes that the members may lack. An
+ * agent writes a note if it cannot restore a checkpoint at startup (`damaged`), or finds a checkpoint with writes that
+ * its own database lacks (`ahead`). Without the note, newer checkpoints would soon hide the loss.
+ *
+ * A note applies until the members have those writes, or an operator's restore opens the next generation. Until then, a
+ * restore considers a checkpoint that is `ahead`, and pruning keeps it, whatever its age.
  */
 import { z } from "zod";
 import type { ObjectStore } from "../object-store.js";
@@ -10,10 +13,10 @@ import { lostPrefix } from "./keys.js";
 import { holdingsSchema, type Manifest } from "./manifest.js";
 import { jsonOf, textAt } from "./spare.js";
 
-/** The newest notes that are read. */
+/** Only this many of the newest notes are read. */
 const READ_MAX = 10;
 
-/** Version 0.3.0 notes only damaged checkpoints, and names neither the cause nor the node that took one. */
+/** Notes from 0.3.0 have neither `cause` nor `by` (the node that took the checkpoint), and are always about damage. */
 const noteSchema = z.object({
   id: z.string(),
   holdings: holdingsSchema,
@@ -32,7 +35,7 @@ export async function noteLostWrites(
   await objects.putIfAbsent(`${lostPrefix(cluster, generation)}${id}.json`, note);
 }
 
-/** Newest first. */
+/** Returns the generation's readable notes, newest first. */
 export async function readLostWrites(objects: ObjectStore, cluster: string, generation: number): Promise<LostWrites[]> {
   const notes: LostWrites[] = [];
   for (const { key } of (await objects.list(lostPrefix(cluster, generation))).slice(-READ_MAX)) {

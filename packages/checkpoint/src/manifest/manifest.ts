@@ -1,7 +1,8 @@
 /**
- * A manifest: everything needed to restore one checkpoint and to prove that the result is correct. It is published last and
- * create-only, so a checkpoint exists exactly if its manifest does. Its id contains the hash of its content, so every change is
- * detected.
+ * Defines, builds and parses manifests. A manifest is the JSON object that describes one checkpoint, with everything
+ * that is needed to restore it and to verify the result. It is written after the checkpoint's data and never
+ * overwritten, so a checkpoint exists if and only if its manifest does. Its id contains the hash of its content, so any
+ * change is detected.
  */
 import { AppError, type Holding, type Holdings, heldVersions, messageOf, type OriginId, Ranges } from "@patina/base";
 import { z } from "zod";
@@ -13,7 +14,7 @@ import type { ObjectStore } from "../object-store.js";
 
 /** The newest `minReader` that this release understands. */
 const READER = 2;
-/** The first reader that knows `copy`. */
+/** The first reader version that understands a chunk's `copy` field. */
 const READER_OF_COPIES = 2;
 
 const count = z.number().int().nonnegative();
@@ -28,10 +29,12 @@ const chunk = z.object({
   /** SHA-256 of the uncompressed bytes, which also names the chunk. */
   id: sha256,
   bytes: count.max(CHUNK_BYTES_MAX),
-  /** Size in the store. */
+  /** The size in the store, after compression. */
   stored: count.max(STORED_BYTES_MAX),
   codec: z.enum(["brotli", "none"]),
-  /** Which object of this content. Left out for the first. */
+  /**
+   * The suffix of the chunk's key, which distinguishes objects with the same content. Omitted if the key has no suffix.
+   */
   copy: count.positive().optional(),
 });
 
@@ -43,32 +46,43 @@ const content = z
 
 const manifestSchema = z.object({
   fmt: z.literal(1),
-  /** The oldest reader that can restore it. Raised for changes that a reader must not ignore. */
+  /**
+   * The oldest reader version that can restore the checkpoint. It is raised for changes that a reader must not ignore.
+   */
   minReader: count,
   cluster: z.string(),
   generation: count,
   id: z.string(),
-  /** A base is a full image. The other levels are deltas, and `d0` is the shortest. */
+  /** A base is a full image of the database. The other levels are deltas, of which `d0` has the shortest interval. */
   level: z.enum(LEVELS),
   /** The checkpoint that a delta applies to; null for a base. */
   parent: z.string().nullable(),
   takenAtMs: count,
-  /** `authority` is the fingerprint behind the node's certificate. Plaintext agents and earlier releases name none. */
+  /**
+   * The agent that took the checkpoint. `authority` is the fingerprint of the CA that issued its certificate. Agents
+   * without TLS and earlier releases omit it.
+   */
   by: z.object({ node: z.string(), origin, authority: z.string().optional() }),
   /** The release of Patina that took it. */
   app: z.string(),
   schema: z.object({ hash: z.string(), sql: z.string() }),
-  /** The versions held of each origin, such as `1-4,7`. */
+  /**
+   * The version vector: for each origin (writer), the numbered transactions that the checkpoint contains, such as
+   * `1-4,7`.
+   */
   holdings: holdingsSchema,
-  /** The greatest stamp held. In decimal, because it does not fit a JSON number. */
+  /** The latest timestamp in the data. It is a decimal string, because it does not fit in a JSON number. */
   hlc: z.string().regex(/^\d{1,20}$/),
-  /** Digest of all replicated rows. Every member with the same holdings has the same one. */
+  /** The digest of all replicated rows. Members with the same versions have the same digest. */
   digest: hex,
-  /** Rows are counted for bases only. */
+  /** The digest and row count of each table. Rows are counted only for bases. */
   tables: z.record(z.string(), z.object({ rows: count.nullable(), digest: hex })),
-  /** The taker of this base has hashed each of its rows, and found the digest. Earlier releases leave that to every reader. */
+  /**
+   * Set if the agent hashed every row of this base, and confirmed the digest. Earlier releases leave that check to each
+   * reader.
+   */
   scrubbed: z.literal(true).optional(),
-  /** The image or the delta. */
+  /** The size, hash and chunks of the image or the delta. */
   content,
 });
 
@@ -158,6 +172,7 @@ export function manifestHoldings(manifest: Manifest): Map<OriginId, Holding> {
   return new Map(Object.entries(manifest.holdings).map(([key, written]) => [key, readHolding(written)]));
 }
 
+/** Parses the JSON of a manifest, and throws unless its hash matches `id`. */
 function contentUnder(key: string, id: string, bytes: Uint8Array): Readonly<Record<string, Json>> {
   const content = parseObject(key, bytes);
   const { id: written, ...rest } = content;
@@ -193,6 +208,7 @@ function writtenHoldings(holdings: Holdings): Record<OriginId, string> {
   return Object.fromEntries([...holdings].map(([key, holding]) => [key, heldVersions(holding).toString()]));
 }
 
+/** Converts a text such as `1-4,7` to the highest version (7) and the gaps below it (5-6). */
 function readHolding(written: string): Holding {
   const held = Ranges.from(
     written.split(",").flatMap((span) => {

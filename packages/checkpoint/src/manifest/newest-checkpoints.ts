@@ -1,4 +1,8 @@
-/** Reads a generation's newest manifests with a few requests, however many checkpoints came before them. */
+/**
+ * Reads the newest manifests of a generation with only a few requests, however many older checkpoints there are. Agents
+ * do this at startup and in their regular checks, to find out whether the store has writes that their own database
+ * lacks.
+ */
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import type { ObjectStore } from "../object-store.js";
 import { type CatalogEntry, ifReadable } from "./branches.js";
@@ -8,30 +12,45 @@ import type { Manifest } from "./manifest.js";
 
 export interface NewestWanted {
   readonly cluster: { readonly name: string; readonly generation: number };
-  /** Both by the store's clock. */
+  /** The search covers the time from `sinceMs` to `nowMs`, both by the store's clock. */
   readonly sinceMs: number;
   readonly nowMs: number;
-  /** The caller knows what these checkpoints hold. The very newest is read all the same. */
+  /**
+   * The ids of checkpoints to skip, because the caller knows their content. The very newest checkpoint is always read.
+   */
   readonly known?: Pick<ReadonlySet<string>, "has">;
 }
 
-/** One request of S3. Both sides of a partition in a busy region fill it in more than an hour. */
+/**
+ * The number of keys in one S3 listing. Even a busy region that is partitioned in two needs more than `PAGE_MS` to fill
+ * a page.
+ */
 const PAGE = 1000;
 const PAGE_MS = 3_600_000;
-/** Enough to find the newest hour of several years. Beyond it, the newest page that was found counts. */
+/**
+ * This many listings find the last active hour among several years. At the limit, the newest page found so far is used.
+ */
 const LISTS_MAX = 20;
-/** Ten minutes of a busy region. A checkpoint has all writes of its taker's earlier ones, so older manifests add little. */
+/**
+ * The most manifests to read, which covers ten minutes of a busy region. Older manifests add little, because a
+ * checkpoint has all writes of the same agent's earlier checkpoints.
+ */
 const READ_MAX = 64;
-/** Manifests grow with the number of members. */
+/** Their total size is limited too, because manifests grow with the number of members. */
 const READ_BYTES_MAX = 8 * 2 ** 20;
 const READS_AT_ONCE = 16;
 
-/** Newest first, without unreadable manifests and those that are dated in the future. */
+/** Returns the manifests newest first. It skips those that are unreadable or dated in the future. */
 export async function readNewestManifests(objects: ObjectStore, wanted: NewestWanted): Promise<Manifest[]> {
   let bytes = 0;
   const entries = (await listNewest(objects, wanted))
     .filter(({ id }, at) => at === 0 || wanted.known?.has(id) !== true)
-    .filter(({ manifestBytes }, at) => at < READ_MAX && (bytes += manifestBytes) - manifestBytes <= READ_BYTES_MAX);
+    .filter(({ manifestBytes }, at) => {
+      if (at >= READ_MAX) return false;
+      const isWithinLimit = bytes <= READ_BYTES_MAX;
+      bytes += manifestBytes;
+      return isWithinLimit;
+    });
   const read = new Map<string, Manifest | undefined>();
   await forEachConcurrent(entries, READS_AT_ONCE, async ({ id }) => {
     read.set(id, await ifReadable(objects, wanted.cluster.name, id));
@@ -40,8 +59,9 @@ export async function readNewestManifests(objects: ObjectStore, wanted: NewestWa
 }
 
 /**
- * A store lists keys only in rising order. The last hour usually has a checkpoint. If the region was down for longer, the search
- * halves the time in which the newest one must lie.
+ * Finds the last page of checkpoints, although a store lists keys only in ascending order. It first lists the last
+ * hour, which usually has a checkpoint. If the region was down for longer, it does a binary search, in which the newest
+ * checkpoint always lies between `earliestMs` and `latestMs`.
  */
 async function listNewest(objects: ObjectStore, { cluster, sinceMs, nowMs }: NewestWanted): Promise<CatalogEntry[]> {
   const { name, generation } = cluster;
@@ -51,11 +71,16 @@ async function listNewest(objects: ObjectStore, { cluster, sinceMs, nowMs }: New
     const listed = await listCheckpoints(objects, name, { generation, takenAtMs: fromMs }, PAGE);
     const page = listed.filter((it) => it.generation === generation && !isFutureDated(it.takenAtMs, nowMs));
     const last = page.at(-1);
-    if (last === undefined && fromMs === earliestMs) break;
-    if (last === undefined) latestMs = fromMs;
-    else [found, earliestMs] = [page, last.takenAtMs];
-    if (last !== undefined && page.length < PAGE) break;
-    fromMs = found.length === 0 || latestMs - earliestMs <= PAGE_MS ? earliestMs : (earliestMs + latestMs) / 2;
+    if (last === undefined) {
+      if (fromMs === earliestMs) break;
+      latestMs = fromMs;
+    } else {
+      found = page;
+      earliestMs = last.takenAtMs;
+      if (page.length < PAGE) break;
+    }
+    const listsFromEarliest = found.length === 0 || latestMs - earliestMs <= PAGE_MS;
+    fromMs = listsFromEarliest ? earliestMs : (earliestMs + latestMs) / 2;
   }
   return found.toReversed();
 }

@@ -1,6 +1,8 @@
 /**
- * Which fleet a cluster's checkpoints belong to. A fleet is known by the cluster's certificate authorities, because they outlive
- * every disk and host. This guards against a wrong URL; the store's own permissions and signing guard against attackers.
+ * Records and checks which fleet owns a cluster's checkpoints, so that a staging fleet with a wrong URL, for example,
+ * cannot write into production's backup. The records under `owners/` identify a fleet by the cluster's certificate
+ * authorities (CAs), because those outlive every disk and host. This protects only against mistakes. The store's own
+ * permissions and the signing of objects protect against attackers.
  */
 import { AppError, originNode } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
@@ -10,22 +12,28 @@ import { listCheckpoints } from "./catalog.js";
 import { ownerKey, ownerPrefix } from "./keys.js";
 import { type Copy, jsonOf, readSpare, type Spare, textAt, textsOf, withChecksum } from "./spare.js";
 
-/** What an agent or an operator can show of its fleet. */
+/** An agent or operator that wants to use the store, described by the evidence of which fleet it belongs to. */
 export interface Claimant {
-  /** Fingerprints of the authorities that it trusts for the cluster. There are two while one replaces the other. */
+  /** The fingerprints of the CAs that the claimant trusts for the cluster. There are two during a CA rotation. */
   readonly authorities: readonly string[];
-  /** The authority behind an agent's own certificate. */
+  /** The CA that issued the claimant's certificate, if the claimant is an agent. */
   readonly issuer?: string | undefined;
-  /** Present and former members. Empty if it cannot know them. */
+  /** The node ids of the cluster's present and former members. Empty if the claimant cannot know them. */
   readonly nodes: readonly string[];
 }
 
-/** `unproven`: an earlier release wrote the checkpoints without naming their fleet, and none of the claimant's members is in them. */
+/**
+ * Whether the checkpoints belong to the claimant's fleet. `unproven` means that an earlier release wrote them without
+ * an owner record, and that they contain no writes of the claimant's members.
+ */
 export type Standing = "own" | "unproven" | "foreign";
 
-/** The newest checkpoints in which a claimant's members are looked for. One alone may be damaged, or of an isolated agent. */
+/**
+ * How many of the newest checkpoints are searched for the claimant's members. A single one might be damaged, or come
+ * from an isolated agent.
+ */
 const SEARCHED_MAX = 8;
-/** Each further try means that somebody else has just written a record. */
+/** A claim is retried only if another writer has just taken the next record number. */
 const CLAIM_TRIES_MAX = 5;
 
 interface Owners {
@@ -35,12 +43,15 @@ interface Owners {
   readonly next: number;
 }
 
-/** Only reads. */
+/** Checks whether the checkpoints belong to the claimant's fleet, without writing anything. */
 export async function standingOf(objects: ObjectStore, cluster: string, claimant: Claimant): Promise<Standing> {
   return judge(objects, cluster, claimant, await ownersFor(objects, cluster, claimant));
 }
 
-/** All authorities that the cluster has had, and when rotations ended them. Only reads. `spare` saves reading that again. */
+/**
+ * Returns all CAs that the cluster has had, and when the old ones were replaced. Pass `spare` if it has already been
+ * read.
+ */
 export async function authoritiesOf(
   objects: ObjectStore,
   cluster: string,
@@ -51,7 +62,10 @@ export async function authoritiesOf(
   return { known: authorities, ended: endedIn(records) };
 }
 
-/** If the store is the claimant's, or `isForced`, records its new authorities, and those that an agent has given up. */
+/**
+ * Checks the ownership, and updates the records if the store is the claimant's or `isForced` is set. A new record names
+ * the claimant's CAs, and any CAs that an agent has stopped trusting.
+ */
 export async function claimStore(
   objects: ObjectStore,
   cluster: string,
@@ -88,7 +102,10 @@ async function judge(objects: ObjectStore, cluster: string, claimant: Claimant, 
   return newest.length === 0 || nodes.length === 0 ? "own" : "unproven";
 }
 
-/** Every member asks regularly, so the spare is read only if the records themselves leave anything to add or to doubt. */
+/**
+ * Reads the owner records. Every member does this regularly, so their copies (see `spare.ts`) are read only if a record
+ * is missing or damaged, or if the claimant may have to add one.
+ */
 async function ownersFor(
   objects: ObjectStore,
   cluster: string,
@@ -110,7 +127,10 @@ async function readOwners(objects: ObjectStore, cluster: string): Promise<Map<st
   return stored;
 }
 
-/** A damaged record without a copy counts as none: the members then prove themselves by their checkpoints. */
+/**
+ * A damaged record without a copy is ignored. Members can then still prove ownership by their writes in the
+ * checkpoints.
+ */
 function ownersIn(cluster: string, stored: ReadonlyMap<string, string | undefined>, copies: readonly Copy[]): Owners {
   const copied = copies.flatMap(({ key }) => (key.startsWith(ownerPrefix(cluster)) ? key : []));
   const keys = [...new Set([...stored.keys(), ...copied])].sort();

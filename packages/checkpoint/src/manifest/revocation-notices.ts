@@ -1,4 +1,8 @@
-/** Tells a revoked host through the store, since it may reach no member. The revocation itself is a row of the cluster. */
+/**
+ * Members leave a notice in the object store for each revoked host. The revocation itself is a replicated row, but a
+ * revoked host may be unable to reach any member, and would then never receive that row. It learns of its revocation
+ * from the notice instead.
+ */
 import type { ObjectStore } from "../object-store.js";
 import { noticeKey, noticePrefix } from "./keys.js";
 import { readSpare, type Spare, textAt } from "./spare.js";
@@ -11,7 +15,10 @@ export async function postNotices(objects: ObjectStore, cluster: string, nodes: 
     if (!posted.has(key)) await objects.putIfAbsent(key, Buffer.from(NOTICE));
 }
 
-/** A notice that the store's key does not open may be forged, so only its copy counts. `spare` saves reading that again. */
+/**
+ * Whether the store says that `node` is revoked. A notice that fails authentication may be forged, so it counts only if
+ * the spare (see `spare.ts`) has a copy. Pass `spare` if it has already been read.
+ */
 export async function hasNotice(objects: ObjectStore, cluster: string, node: string, spare?: Spare): Promise<boolean> {
   const key = noticeKey(cluster, node);
   if (((await textAt(objects, key)) ?? "") !== "") return true;

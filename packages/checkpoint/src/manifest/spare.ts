@@ -1,6 +1,8 @@
 /**
- * A spare is one object with copies of a cluster's small records: those of its newest generation, its owners, and its revocation notices.
- * Records are written once, so an expiry rule would take them, and a damaged one cannot be overwritten. A new spare has a new name.
+ * A spare is one object with copies of a cluster's small records: the newest generation's record, the owner records and
+ * the revocation notices. Those records are written only once, so a bucket's expiry rule would eventually delete them,
+ * and a damaged record cannot be overwritten. Agents therefore regularly write a new spare under a new name, and
+ * readers fall back on it. This file also has the checksums by which readers recognise a damaged record.
  */
 import { z } from "zod";
 import type { ObjectStore } from "../object-store.js";
@@ -13,19 +15,19 @@ export type Copy = { readonly key: string; readonly text: string };
 
 export interface Spare {
   readonly copies: readonly Copy[];
-  /** Undefined if there is none, or if the copies come from an older one because the newest is damaged. */
+  /** Undefined if there is no spare, or if the copies come from an older spare because the newest is damaged. */
   readonly writtenAtMs: number | undefined;
-  /** Numbers fall, so that the shortest list finds the newest spare. */
+  /** The number for the next spare. Numbers count down, so that a listing returns the newest spare first. */
   readonly next: number;
 }
 
-/** The newest spares among which an intact one is looked for. */
+/** How many of the newest spares a reader tries in order to find an intact one. */
 const SPARES_TRIED_MAX = 5;
 
 const spareSchema = z.object({ copies: z.array(z.object({ key: z.string(), text: z.string() })) });
 const objectSchema = z.record(z.string(), z.json());
 
-/** Without an intact spare, there are no copies. */
+/** Reads the newest intact spare. If there is none, the result has no copies. */
 export async function readSpare(objects: ObjectStore, cluster: string): Promise<Spare> {
   const listed = await objects.list(sparePrefix(cluster), { most: SPARES_TRIED_MAX });
   const numbers = listed.flatMap(({ key }) => /\/(\d{10})\.json$/.exec(key)?.[1] ?? []).map(Number);
@@ -43,14 +45,15 @@ export async function obsoleteSpares(objects: ObjectStore, cluster: string): Pro
   return (await objects.list(sparePrefix(cluster))).slice(SPARES_TRIED_MAX).map(({ key }) => key);
 }
 
-/** If another member was faster, its spare counts, and the next comparison adds what it lacks. */
+/** If another member has just taken the number, its spare wins, and the next check adds any copies that it lacks. */
 export async function writeSpare(objects: ObjectStore, cluster: string, { copies, next }: Spare): Promise<void> {
   await objects.putIfAbsent(spareKey(cluster, next), withChecksum({ fmt: 1, copies: [...copies] }));
 }
 
 /**
- * The texts that count for a key, oldest first. There are two if a record was lost, and somebody wrote another under its name. Records
- * of 0.2.0 have no checksum, so a copy is trusted before them.
+ * Returns the valid versions of a record, oldest first, from its stored text and its copies. There are two if the
+ * record was lost, and another was then written under the same key. Records from 0.2.0 have no checksum, so if such a
+ * record differs from its copy, the copy wins.
  */
 export function textsOf(key: string, stored: string | undefined, copies: readonly Copy[]): string[] {
   const copied = copies.flatMap((copy) => (copy.key === key ? copy.text : []));
@@ -59,7 +62,10 @@ export function textsOf(key: string, stored: string | undefined, copies: readonl
   return checksum === "right" || (checksum === "none" && copied.length === 0) ? [...copied, stored] : copied;
 }
 
-/** A flipped bit can turn one valid record into another. Earlier releases ignore the further field. */
+/**
+ * Serialises a record with a checksum, because a flipped bit can turn one valid record into another. Earlier releases
+ * ignore the extra field.
+ */
 export function withChecksum(record: Readonly<Record<string, Json | undefined>>): Uint8Array {
   return canonicalBytes({ ...record, sha256: sha256Hex(canonicalJson(record)) });
 }
@@ -72,11 +78,11 @@ export function checksumOf(text: string): "right" | "wrong" | "none" {
   try {
     return sha256 === sha256Hex(canonicalJson(rest)) ? "right" : "wrong";
   } catch {
-    return "wrong"; // Damage has made a number that no record has.
+    return "wrong"; // The damage has produced a number that is not a safe integer.
   }
 }
 
-/** Undefined for a missing record, and empty for one that is archived, or that the store's key does not open. */
+/** Reads a record as text. Returns undefined if it is missing, and "" if it is archived or fails authentication. */
 export async function textAt(objects: ObjectStore, key: string): Promise<string | undefined> {
   try {
     const bytes = await objects.get(key);

@@ -1,13 +1,19 @@
-/** Decides whether a restore loses anything by leaving out a checkpoint that cannot be read. */
+/**
+ * Decides whether a restore can skip a damaged checkpoint without counting that as data loss. This matters because a
+ * starting agent never accepts data loss on its own, and would wait for an operator. A checkpoint is superseded if a
+ * restorable one has the same writes, or builds on a later base (full checkpoint).
+ */
 import { includes } from "./branches.js";
 import type { Manifest } from "./manifest.js";
 
 type State = Pick<Manifest, "takenAtMs" | "holdings" | "digest">;
 
 /**
- * `leftOut` has only its date if its manifest is unreadable. `restored` has the chains that are restored, each from its base on.
+ * `leftOut` is the damaged checkpoint, of which only the date is known if its manifest is unreadable. Each chain in
+ * `restored` is a base followed by its deltas.
  *
- * A later base supersedes even versions that it lacks: the region has gone on without them, and no restore could bring them back.
+ * A later base supersedes the checkpoint even if it lacks some of its writes. The region has continued without those
+ * writes, and no restore could bring them back.
  */
 export function isSuperseded(
   leftOut: State | Pick<State, "takenAtMs">,

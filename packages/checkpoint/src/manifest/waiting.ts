@@ -1,6 +1,7 @@
 /**
- * Notes of agents that wait because the newest state cannot be restored. Such an agent opens no port, so `patina status` and running members
- * hear of it through the store.
+ * An agent without data waits if it cannot restore the cluster's newest state. While it waits it opens no port, so
+ * nobody can ask it what is wrong. It therefore writes its reason to the object store once a minute, where `patina
+ * status` and running members read it. This file writes and reads those notes.
  */
 import { z } from "zod";
 import type { ObjectStore } from "../object-store.js";
@@ -10,14 +11,16 @@ import { jsonOf, textAt } from "./spare.js";
 
 /** All agents of a cluster share one note for each period. */
 export const WAITING_PERIOD_MS = 60_000;
-/** A note counts for this many further periods, which allows for a slow try and for the reader's clock. */
+/**
+ * A note stays valid for this many further periods, which allows for a slow restore attempt and for clock differences.
+ */
 const PERIODS_VALID = 2;
 const REASON_LENGTH_MAX = 1000;
 
 const waitingSchema = z.object({
-  /** The store's newest generation at that time. A later one ends the wait. */
+  /** The store's newest generation when the note was written. A later generation ends the wait. */
   generation: z.number().int().nonnegative(),
-  /** When the agent began the try that failed, by the store's clock. */
+  /** When the agent began the failed restore attempt, by the store's clock. */
   triedAtMs: z.number().int().nonnegative(),
   reason: z.string().max(REASON_LENGTH_MAX),
 });
@@ -35,15 +38,14 @@ export async function noteWaiting(
   await objects.putIfAbsent(key, canonicalBytes(record));
 }
 
-/** The newest note of the last minutes. */
+/** Returns the newest note, or undefined if no agent has written one in the last few minutes. */
 export async function readWaiting(
   objects: ObjectStore,
   cluster: string,
   { generation, nowMs }: { readonly generation: number; readonly nowMs: number },
 ): Promise<Waiting | undefined> {
   const after = waitingKey(cluster, generation, Math.floor(nowMs / WAITING_PERIOD_MS) - PERIODS_VALID - 1);
-  const newest = (await objects.list(waitingPrefix(cluster, generation), { after, most: 2 * PERIODS_VALID + 1 })).at(
-    -1,
-  );
+  const recent = await objects.list(waitingPrefix(cluster, generation), { after, most: 2 * PERIODS_VALID + 1 });
+  const newest = recent.at(-1);
   return newest && waitingSchema.safeParse(jsonOf((await textAt(objects, newest.key)) ?? "")).data;
 }

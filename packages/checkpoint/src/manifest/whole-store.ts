@@ -1,9 +1,12 @@
-/** Reads a store without knowing its fleet. */
+/**
+ * Finds checkpoints across all clusters of an object store. Commands use this when they have a store's URL but do not
+ * know which clusters it holds, for example to list its content or to move it.
+ */
 import type { ObjectStore } from "../object-store.js";
 import type { CatalogEntry } from "./branches.js";
 import { clusterOfKey, manifestIdOf, partsOfId } from "./keys.js";
 
-/** By cluster, its checkpoints, from one listing of all objects. */
+/** Returns the checkpoints of each cluster, from a single listing of all objects. */
 export async function listAllCheckpoints(objects: ObjectStore): Promise<Map<string, CatalogEntry[]>> {
   const byCluster = new Map<string, CatalogEntry[]>();
   for (const { key, bytes } of await objects.list("v1/")) {
@@ -16,7 +19,7 @@ export async function listAllCheckpoints(objects: ObjectStore): Promise<Map<stri
   return byCluster;
 }
 
-/** Whether any cluster has written to the store. Needs no key. */
+/** Whether any cluster has written to the store. This works without the store's encryption key. */
 export async function hasCheckpoints(objects: ObjectStore): Promise<boolean> {
   return (await objects.list("v1/", { most: 1 })).length > 0;
 }

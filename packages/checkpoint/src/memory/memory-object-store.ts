@@ -1,4 +1,7 @@
-/** An object store in memory, for tests, simulations, and trying out a region. */
+/**
+ * An object store that keeps its objects in memory, and loses them when the process exits. It has a URL such as
+ * `memory:name`, and is meant for tests, simulations and trying out a region.
+ */
 import {
   checkKey,
   checkPrefix,

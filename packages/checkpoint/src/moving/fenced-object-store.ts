@@ -1,9 +1,12 @@
 /**
- * Refuses a store that its fleet has left. It lies below the seal, which lists `sealing/` anyway before its first request, so the
- * mark costs no request of its own.
+ * Wraps an object store, and fails requests once the fleet has moved to another store. `patina fleet move-store` leaves
+ * a move marker under `sealing/` in the old store. The encryption layer above this wrapper lists that folder before its
+ * first request anyway, so finding the marker costs no extra request.
  *
- * A generation's record counts only if the store has no mark after the record was written or read. A move lists the records after it
- * has marked the store. So each record that counts reaches the new store, which opens no generation until the move is done.
+ * The wrapper also keeps a restore during a move from starting the same generation in both stores. It accepts a
+ * generation's record only if there is still no marker after the record was written or read. The move lists the records
+ * after writing the marker, so every accepted record reaches the new store. The new store in turn accepts no new
+ * generation until the move is done.
  */
 import { generationOfKey } from "../manifest/keys.js";
 import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
@@ -56,12 +59,16 @@ export class FencedObjectStore implements ObjectStore {
     return this.#inner.contentName(sha256);
   }
 
-  /** An operator may have deleted a false mark meanwhile. */
+  /**
+   * Returns the wrapped store. If a marker was seen earlier, it checks again, because an operator may have deleted a
+   * false marker.
+   */
   async #open(): Promise<ObjectStore> {
     if (this.#isMoved) await this.#look();
     return this.#inner;
   }
 
+  /** Lists `sealing/`, and throws `object-store-moved` if the folder has a move marker. */
   async #look(): Promise<StoredObject[]> {
     const listed = await this.#inner.list(SEALING);
     const mark = await markOf(this.#inner, listed);

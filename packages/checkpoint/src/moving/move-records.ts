@@ -1,11 +1,14 @@
 /**
- * What a move of a fleet leaves in its two stores. These records are not sealed, since their readers may lack the key. None needs to be
- * believed: a record can only stop a process, and no process takes a store's URL from one.
+ * Reads and writes the records that `patina fleet move-store` leaves in the old and the new object store. They keep
+ * agents and commands from using an abandoned store or an incomplete copy.
  *
- *     sealing/moved-1.json, -2.json   in the former store: the mark, twice. Every release lists `sealing/` before it uses a store, and
- *                                     earlier ones refuse a store with an object there that they do not know
- *     moves/begun.json                in the new store: it is being filled, and from where
- *     moves/done.json                 in the new store: it has everything, and the former one is marked
+ *     sealing/moved-1.json, -2.json   in the old store: two copies of the move marker. Every release lists `sealing/`
+ *                                     before it uses a store, and earlier releases reject an unknown object there
+ *     moves/begun.json                in the new store: copying has started, and from which store
+ *     moves/done.json                 in the new store: the copy is complete, and the old store has its marker
+ *
+ * The records are not signed or encrypted, because their readers may lack the key. That is safe, because a forged
+ * record can only stop a process. No process switches to a URL that it finds in a record.
  */
 import { AppError, printable } from "@patina/base";
 import { z } from "zod";
@@ -21,11 +24,13 @@ const URL_LENGTH_MAX = 2000;
 const recordSchema = z.object({ store: z.string().max(URL_LENGTH_MAX) });
 
 export interface MoveMarker {
-  /** Undefined if the mark is damaged. */
+  /** The URL of the new store, or undefined if the marker is damaged. */
   readonly to: string | undefined;
 }
 
-/** Undefined for a store that has not moved. `listed`: its objects under `sealing/`, if the caller has them. */
+/**
+ * Returns undefined if the store has not moved. Pass `listed` if the objects under `sealing/` have already been listed.
+ */
 export async function markOf(store: ObjectStore, listed?: readonly StoredObject[]): Promise<MoveMarker | undefined> {
   const keys = new Set((listed ?? (await store.list(SEALING))).map(({ key }) => key));
   const marks = MARKS.filter((key) => keys.has(key));
@@ -36,7 +41,10 @@ export async function markOf(store: ObjectStore, listed?: readonly StoredObject[
   return marks.length === 0 ? undefined : { to: undefined };
 }
 
-/** The first mark decides between two moves at once. Throws `object-store-moved` for the loser. */
+/**
+ * Writes the move markers. If two moves run at once, the first marker wins, and the other move gets
+ * `object-store-moved`.
+ */
 export async function markMoved(former: ObjectStore, to: string): Promise<void> {
   for (const key of MARKS) {
     await former.putIfAbsent(key, recordOf(to));
@@ -53,16 +61,18 @@ export function movedError({ url }: Pick<ObjectStore, "url">, { to }: MoveMarker
   });
 }
 
+/** The progress of a move into a store. */
 export interface Arrival {
   readonly state: "none" | "begun" | "done";
-  /** The former store, unless that record is gone or damaged. */
+  /** The URL of the old store, or undefined if the record that names it is missing or damaged. */
   readonly from: string | undefined;
 }
 
 export async function arrivalAt(store: ObjectStore): Promise<Arrival> {
   const isBegun = (await store.head(BEGUN)) !== undefined;
   const from = isBegun ? await storeNamedIn(store, BEGUN) : undefined;
-  return { state: (await store.head(DONE)) !== undefined ? "done" : isBegun ? "begun" : "none", from };
+  if ((await store.head(DONE)) !== undefined) return { state: "done", from };
+  return { state: isBegun ? "begun" : "none", from };
 }
 
 export async function recordArrival(store: ObjectStore, state: "begun" | "done", from: string): Promise<void> {

@@ -1,8 +1,10 @@
 /**
- * Copies the checkpoints of all clusters into another store, which may have another key. Each object is checked before it is written,
- * and read back. A manifest follows its data, so one that has arrived is complete, and a later pass skips it.
+ * Copies the checkpoints of all clusters to another object store, for `patina fleet move-store`. The new store may have
+ * a different encryption key. Each object is checked before it is written, and read back afterwards. A manifest is
+ * copied after its chunks, so a later pass can skip every checkpoint whose manifest has arrived.
  *
- * Damage is copied as damage: without it, the new store would restore an older state and call that the newest.
+ * A damaged checkpoint is copied too, and stays recognisably damaged. If it were left out, a restore from the new store
+ * would silently present an older state as the newest.
  */
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { damaged, damageError, type Finding, findingOf } from "../manifest/damage.js";
@@ -12,15 +14,20 @@ import type { ObjectStore } from "../object-store.js";
 import { readChunk } from "../taking/chunk-object.js";
 import { decodeChunk, packInCallingThread } from "../taking/chunking.js";
 
-/** Together they hold at most 16 chunks in memory. Most checkpoints are one small chunk, for which latency counts. */
+/**
+ * These two limits keep at most 16 chunks in memory. Most checkpoints have one small chunk, so latency matters most.
+ */
 const RECORDS_AT_ONCE = 8;
 const CHUNKS_AT_ONCE = 2;
 
-/** These are about work in the former store, or name its objects. */
+/** These records are not copied, because they refer to work in the old store or to its object names. */
 const LEFT_BEHIND = /^v1\/[^/]+\/(claims\/|pins\/|trash\/|damaged\/|check\.json$)/;
-/** A notice or a proof counts if the key opens it, so the new key must not seal one that may be forged. */
+/**
+ * Revocation notices and test restore records are trusted if they pass authentication. One that fails it in the old
+ * store may be forged, so it must not be signed with the new key.
+ */
 const COUNTS_BY_NAME = /^v1\/[^/]+\/(revoked|v)\//;
-/** Takes the place of a record that the former key does not open. */
+/** The placeholder for any other record that fails authentication in the old store. */
 const UNREADABLE = Buffer.from("This record was damaged in the former store.");
 
 export interface Copied {
@@ -33,7 +40,10 @@ export interface Copied {
 export class StoreCopy {
   readonly #from: ObjectStore;
   readonly #to: ObjectStore;
-  /** Those of this pass by their key in the new store, since checkpoints share them. */
+  /**
+   * The chunk copies that this pass has started, by key in the new store. A chunk that checkpoints share is copied only
+   * once.
+   */
   readonly #chunks = new Map<string, Promise<void>>();
   readonly #copied = { checkpoints: 0, bytes: 0, findings: [] as Finding[] };
 
@@ -42,20 +52,20 @@ export class StoreCopy {
     this.#to = to;
   }
 
-  /** Of all passes. */
+  /** The totals of all passes so far. */
   get copied(): Copied {
     return this.#copied;
   }
 
   /** Copies what the new store lacks now. */
   async pass(onProgress: (done: number, total: number) => void = () => undefined): Promise<void> {
-    this.#chunks.clear(); // An agent may have written a missing one again.
+    this.#chunks.clear(); // An agent may have rewritten a chunk that was missing in the previous pass.
     const present = new Set((await this.#to.list("v1/")).map(({ key }) => key));
     const wanted = (await this.#from.list("v1/"))
       .map(({ key }) => key)
       .filter((key) => !present.has(key) && !CONTENT_NAMED.test(key) && !LEFT_BEHIND.test(key));
     let done = 0;
-    // Other records name checkpoints.
+    // Copy the manifests first, because the other records refer to checkpoints.
     for (const areManifests of [true, false]) {
       const keys = wanted.filter((key) => (manifestIdOf(key) !== undefined) === areManifests);
       await forEachConcurrent(keys, RECORDS_AT_ONCE, async (key) => {
@@ -99,8 +109,13 @@ export class StoreCopy {
     const stored = await intactAt(this.#from, source, chunk);
     if (stored !== undefined) return this.#write(name, stored);
     const { plain, finding } = await readChunk(this.#from, cluster, chunk);
-    if (plain === undefined) return void (finding && this.#copied.findings.push(finding));
-    // Another object had the content. Readers accept another compression only under another name than the manifest's.
+    if (plain === undefined) {
+      if (finding !== undefined) this.#copied.findings.push(finding);
+      return;
+    }
+    // The chunk's own object is damaged, but another object had the same content. Compressing it again may give bytes
+    // that do not match the manifest. Readers accept such bytes only as a fallback copy, so they then go under another
+    // key.
     const packed = (await packInCallingThread(plain)).stored;
     const isSame = (await decodeChunk(name, chunk, packed)) instanceof Uint8Array;
     const spare = chunkKeyOf(this.#to, cluster, { ...chunk, copy: (chunk.copy ?? 0) + 1 });
@@ -117,7 +132,7 @@ export class StoreCopy {
   }
 }
 
-/** The object's stored bytes, if they are the chunk. Throws only errors other than damage. */
+/** Returns the stored bytes if they decode to the chunk, or undefined if the object is missing or damaged. */
 async function intactAt(objects: ObjectStore, key: string, chunk: ChunkDescription): Promise<Uint8Array | undefined> {
   const stored = await objects.get(key).catch((thrown: unknown) => void findingOf(thrown, key));
   return stored !== undefined && (await decodeChunk(key, chunk, stored)) instanceof Uint8Array ? stored : undefined;

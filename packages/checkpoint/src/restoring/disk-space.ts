@@ -1,11 +1,14 @@
-/** Checks the free disk space before data is copied, because a full disk would stop the agent. */
+/**
+ * Checks the free disk space before a checkpoint is taken or restored. Both make a copy of the data on the local disk,
+ * and a copy that filled the disk would stop the agent.
+ */
 import type { StatsFs } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { dirname } from "node:path";
 import { AppError } from "@patina/base";
 import { exists } from "./durable-file.js";
 
-/** Left free for the database and its log, which grow meanwhile. */
+/** The space that is left free for the database and its log, which keep growing during the copy. */
 const RESERVE_BYTES = 64 << 20;
 
 /**
@@ -27,10 +30,12 @@ const FUSE = 0x65735546;
 const FUSE_BLOCK_BYTES = 4096;
 
 /**
- * Blocks are counted in `frsize`, which older releases of Node do not report. `bsize` is the same on disks, ZFS and NFS, but on
- * virtiofs it is the size of a transfer, 256 times as much.
+ * Returns the free space of a file system. Free blocks are counted in units of `frsize`, which older releases of Node
+ * do not report. `bsize` has the same value on local disks, ZFS and NFS. On virtiofs, however, it is the transfer size,
+ * which is 256 times larger.
  */
 export function freeBytes(facts: Pick<StatsFs, "type" | "bavail" | "bsize"> & { readonly frsize?: number }): number {
   const { type, bavail, bsize, frsize } = facts;
-  return bavail * (frsize ?? (type === FUSE && bsize > 64 << 10 ? FUSE_BLOCK_BYTES : bsize));
+  const isTransferSize = type === FUSE && bsize > 64 << 10;
+  return bavail * (frsize ?? (isTransferSize ? FUSE_BLOCK_BYTES : bsize));
 }

@@ -1,4 +1,7 @@
-/** Makes files, directory entries and new directories survive a power loss. */
+/**
+ * File system functions for restores and for object stores that are directories. Most of them make a change survive a
+ * power loss, which requires syncing the parent directory as well as the file itself.
+ */
 import { mkdir, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 

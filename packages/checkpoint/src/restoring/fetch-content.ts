@@ -1,4 +1,8 @@
-/** Downloads the image or the delta of a checkpoint to a file, and proves that it is unchanged. */
+/**
+ * Downloads the data of one checkpoint (a database image or a delta) to a file, and verifies it against the hashes in
+ * the manifest. A restore calls this for the base and for each delta. The data is stored in chunks, which are
+ * downloaded in parallel.
+ */
 import { constants, type FileHandle, open } from "node:fs/promises";
 import { must } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
@@ -37,7 +41,8 @@ export async function fetchContent(
     await forEachConcurrent(placed(content.chunks), DEFAULT_LIMITS.concurrency, async ({ chunk, position }) => {
       if (position + chunk.bytes > present || !(await isThere(file, chunk, position))) {
         await writeAll(file, await fetchChunk(objects, cluster, chunk, unpack), position);
-        // Otherwise the kernel writes everything at once later, and other programs' writes have to wait behind it.
+        // Sync each chunk. Otherwise the kernel would flush the whole file at once later, and delay other processes'
+        // writes.
         await file.datasync();
       }
       done += chunk.bytes;

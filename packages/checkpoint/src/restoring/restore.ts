@@ -1,12 +1,14 @@
 /**
- * Replaces a data directory with a checkpoint. The new state is built and checked in a directory beside the old one, on the
- * same file system, and moved in by rename. So a kill at any step leaves the old state or the new one:
+ * Replaces an agent's data directory with the content of a checkpoint. The new state is built and checked in a
+ * directory beside the old one, on the same file system, and then renamed into place. The old directory is kept under
+ * another name, which the code calls the quarantine. If the process is killed at any step, either the old or the new
+ * state survives:
  *
- *   <dir>.restore-<id>     being built                     killed here: the old state. The next restore continues it
- *   <dir>.restored-<id>    complete, checked and synced    killed here: the old state, still in place
- *   <dir>.<quarantine>     the old directory, moved away   killed here: `completeRestore` moves the new state in
- *   <dir>                  the new state
- *   <dir>.anew             what `quarantineDataDir` moves in. After a kill, `completeRestore` does it
+ *   Directory             Content                        If the process is killed at this stage
+ *   <dir>.restore-<id>    the new state, being built     the old state stays, and the next restore resumes the work
+ *   <dir>.restored-<id>   the new state, complete        the old state stays
+ *   <dir>.<quarantine>    the old state, moved aside     `completeRestore` moves the new state into place
+ *   <dir>.anew            see `quarantineDataDir`        `completeRestore` moves it into place
  *
  * The data directory must not be a mount point, because a mount point cannot be renamed.
  */
@@ -28,9 +30,12 @@ import { ignoreProgress, type OnProgress } from "../progress.js";
 /** The database's name in a data directory. */
 export const DATABASE_FILE = "state.db";
 
-/** The caller may create this file to keep agents out. It is not data. */
+/** The caller may create this file to keep agents out. A directory with only this file counts as empty. */
 const LOCK_FILE = "lock";
-/** Marks a directory whose image has been changed since it was fetched. */
+/**
+ * This file exists while the downloaded image is being modified. Such a directory cannot be reused after an
+ * interruption.
+ */
 const ALTERED = "altered";
 const BUILDING = ".restore-";
 const READY = ".restored-";
@@ -40,7 +45,7 @@ export interface RestoreDataDir {
   readonly objects: ObjectStore;
   /** The base, and the deltas after it, in order. */
   readonly chain: readonly Manifest[];
-  /** The caller holds its lock, so no agent uses it. */
+  /** The directory to replace. The caller must hold its lock, so that no agent is using it. */
   readonly dataDir: string;
   /** Whether a directory that holds data may be moved to quarantine. */
   readonly replace: boolean;
@@ -52,12 +57,12 @@ export interface RestoreDataDir {
   /** The old directory is renamed to `<dataDir>.<quarantineName>`. */
   readonly quarantineName: string;
   /**
-   * A restore of this checkpoint that was killed late is finished first. Returns whether its result is what this restore wants;
-   * left out, it is.
+   * Called after an interrupted restore of the same checkpoint has been moved into place. It returns whether that
+   * result can be used as it is. The default is true.
    */
   readonly isDone?: (imagePath: string) => boolean;
   readonly onProgress?: OnProgress;
-  /** Decompresses outside Node's thread pool. */
+  /** Replaces the default decompression, so that it can run outside Node's thread pool. */
   readonly unpack?: Unpack;
 }
 
@@ -71,7 +76,10 @@ export interface Restored {
   readonly quarantine: string | undefined;
 }
 
-/** Pins the checkpoint meanwhile, so that garbage collection keeps it. Throws `disk-full` before anything is fetched. */
+/**
+ * Restores the chain, and protects it from pruning meanwhile. If space is short, it throws `disk-full` before
+ * downloading anything.
+ */
 export async function restoreDataDir(restore: RestoreDataDir): Promise<Restored> {
   const { id, cluster } = must(restore.chain.at(-1), "a checkpoint to restore");
   return whilePinned(restore.objects, cluster, id, () => restoreWhole(restore));
@@ -178,7 +186,7 @@ async function build(
     const deltas = await fetchChain(restore, building);
     tell("prepare");
     await writeFile(join(building, ALTERED), "");
-    await syncPath(building); // No change of the image may reach the disk before this mark.
+    await syncPath(building); // The marker file must reach the disk before any change to the image does.
     await prepare(image, deltas);
     for (const { path } of deltas) await unlink(path);
     await unlink(join(building, ALTERED));

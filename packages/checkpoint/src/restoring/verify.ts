@@ -1,6 +1,7 @@
 /**
- * Checks whether a checkpoint, with everything that it depends on, can be restored now: compares the size of every object, or
- * reads and hashes all of them.
+ * Checks that all objects which are needed to restore a checkpoint are present and intact, including those of the
+ * checkpoints that it builds on. A quick check compares the objects' sizes, and a full check reads and hashes them. The
+ * agents' regular checks and `patina checkpoint verify` both use this file.
  */
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { readChain } from "../manifest/catalog.js";
@@ -14,8 +15,8 @@ import { ignoreProgress, type OnProgress } from "../progress.js";
 
 export interface VerifyOptions {
   /**
-   * True reads and hashes everything. False compares sizes, which finds missing and truncated objects, and reads only those that a test
-   * restore has marked.
+   * If true, every object is read and hashed. If false, sizes are compared, which finds missing and truncated objects.
+   * Objects that a test restore has marked as damaged are read in both cases.
    */
   readonly data: boolean;
   /** Objects up to this size are read in any case. */
@@ -23,7 +24,9 @@ export interface VerifyOptions {
   readonly concurrency?: number;
 }
 
-/** Marks that are looked at. With more of them, the next test restore finds the damage again. */
+/**
+ * The most damage markers that a quick check lists. If there are more, the next test restore finds that damage again.
+ */
 const MARKS_MAX = 1000;
 
 export interface VerifyReport {
@@ -31,13 +34,13 @@ export interface VerifyReport {
   readonly chain?: readonly Manifest[];
   /** The number of checked objects, including the manifests. */
   readonly objects: number;
-  /** Sorted by object. Empty if the checkpoint can be restored completely. */
+  /** The damaged or missing objects, sorted by key. The list is empty if the checkpoint can be restored. */
   readonly findings: readonly Finding[];
   /** Damaged or missing objects that have an intact copy, which a restore uses. Only known if all data is read. */
   readonly spared: readonly Finding[];
 }
 
-/** Throws only errors other than damage, such as an unknown checkpoint or an unreachable store. */
+/** Reports damage in its result. Other errors, such as an unknown checkpoint or an unreachable store, are thrown. */
 export async function verifyCheckpoint(
   objects: ObjectStore,
   cluster: string,
@@ -71,7 +74,10 @@ export async function verifyCheckpoint(
   return { chain, objects: chunks.size + chain.length, findings, spared };
 }
 
-/** For a checkpoint whose objects are intact, and do not give the rows of its digest. Checks without data then report it, too. */
+/**
+ * Marks a checkpoint whose objects are intact, but whose restored rows do not match its digest. Quick checks then
+ * report it too.
+ */
 export async function markUnrestorable(objects: ObjectStore, cluster: string, id: string): Promise<void> {
   await objects.putIfAbsent(unrestorableKey(cluster, id), Buffer.from('{"fmt":1}'));
 }

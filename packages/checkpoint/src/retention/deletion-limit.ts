@@ -1,7 +1,8 @@
 /**
- * Limits each run to the oldest quarter of the bases; later runs, once a day, delete the others. A sudden mass of expired bases
- * may come from a faulty clock, policy or drill, and the limit gives an operator time to notice. After days without a run, when
- * the mass is no fault, the limit only delays the deletion.
+ * Limits each pruning run to the oldest quarter of the bases (full checkpoints), and leaves the rest to later daily
+ * runs. If many bases expire at once, the cause may be a faulty clock, policy or test restore, and the limit gives an
+ * operator time to notice. If the cause is harmless, such as several days without pruning, the limit only delays the
+ * deletion.
  */
 import { partsOfId } from "../manifest/keys.js";
 import type { StoredCheckpoint, Retention } from "./retention.js";
@@ -9,8 +10,8 @@ import type { StoredCheckpoint, Retention } from "./retention.js";
 const BASES_SHARE_MAX = 0.25;
 
 /**
- * `alreadyMarked`: checkpoints that an earlier run or an operator has already marked. They are deleted, and do not count towards
- * the limit.
+ * Moves the bases that exceed the limit from `go` to `keep`. `alreadyMarked` has the checkpoints that are already on a
+ * trash list. They are still deleted, and do not count towards the limit.
  */
 export function limitDeletedBases(
   retention: Retention,

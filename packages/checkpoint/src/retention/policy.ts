@@ -1,8 +1,15 @@
-/** How long checkpoints are kept. Policies have names, so that all agents and operators mean the same by them. */
+/**
+ * The retention policies, which say how long checkpoints are kept. A policy is selected by name, so that all agents and
+ * operators apply the same numbers. It has separate rules for deltas and for bases (full checkpoints). A base is
+ * verified once it has passed a test restore.
+ */
 import type { Level } from "../manifest/keys.js";
 
 export interface RetentionPolicy {
-  /** How many days, weeks and months keep their newest verified base. Those without a verified base do not count. */
+  /**
+   * The newest verified base is kept for each of this many days, weeks and months. Periods without a verified base do
+   * not count.
+   */
   readonly daily: number;
   readonly weekly: number;
   readonly monthly: number;
@@ -17,7 +24,8 @@ const VERIFIED_MIN = 3;
 
 export const RETENTION_POLICIES = {
   /**
-   * Can restore any 10 seconds of the last 2 days, 5 minutes of a week, hour of 2 weeks, week of 5 weeks, and month of a year.
+   * Keeps a restore point every 10 seconds for 2 days, every 5 minutes for a week, every hour for 2 weeks, every week
+   * for 5 weeks, and every month for a year.
    */
   standard: {
     daily: 7,

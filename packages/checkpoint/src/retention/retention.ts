@@ -1,9 +1,10 @@
 /**
- * Decides which checkpoints are deleted, and why each of the others is kept. Reads its arguments only, no store and no clock.
+ * Applies a retention policy: it decides which checkpoints pruning keeps or deletes, and gives a reason for each. The
+ * decision depends only on the arguments, and reads neither the store nor a clock.
  *
- * Ages are counted back from the newest checkpoint, not from now, so that nothing expires while no checkpoint can be taken.
- * Only verified bases count, because an untested one may not be restorable. Everything that a kept checkpoint depends on is
- * kept, too.
+ * Ages are measured from the newest checkpoint rather than from now, so that nothing expires while no checkpoint can be
+ * taken. Only bases (full checkpoints) that have passed a test restore count towards the policy, because an untested
+ * base may not be restorable. Everything that a kept checkpoint depends on is kept too.
  */
 import { isFutureDated } from "../manifest/future-dated.js";
 import { type IdParts, LEVELS } from "../manifest/keys.js";
@@ -22,7 +23,7 @@ export interface RetentionFacts {
   readonly verified: ReadonlySet<string>;
   /** Checkpoints that are needed now, by id, with the reason. */
   readonly pinned: ReadonlyMap<string, string>;
-  /** By the store's clock. */
+  /** The current time, by the store's clock. */
   readonly nowMs: number;
 }
 
@@ -32,15 +33,15 @@ export interface Verdict {
 }
 
 export interface Retention {
-  /** Ages are counted back from here. */
+  /** The time of the newest checkpoint, from which ages are measured. */
   readonly asOfMs: number;
   readonly keep: readonly Verdict[];
-  /** Newest first, so that a delta is deleted before its parent. */
+  /** The checkpoints to delete. They are sorted newest first, so that a delta is deleted before its parent. */
   readonly go: readonly Verdict[];
 }
 
 const DAY_MS = 86_400_000;
-/** 1970 began on a Thursday, weeks begin on Monday. */
+/** Weeks begin on Monday, but 1 January 1970 was a Thursday. */
 const FIRST_MONDAY_MS = 4 * DAY_MS;
 
 type Keep = (id: string | undefined, why: string) => void;
@@ -71,8 +72,8 @@ export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy):
 }
 
 /**
- * The next delta of a level applies to the newest checkpoint of that level or a longer one, and a restore starts from the
- * newest checkpoint.
+ * Keeps, for each level, the newest checkpoint of that level or a longer one, because the level's next delta will build
+ * on it. This includes the newest checkpoint of all, which a restore uses.
  */
 function keepNewest(newestFirst: readonly StoredCheckpoint[], keep: Keep): void {
   for (const level of LEVELS) {
@@ -137,7 +138,10 @@ function whyGone(level: StoredCheckpoint["level"], { verified }: RetentionFacts,
   return verified.has(id) ? "a newer base stands for its day, week and month" : "never verified, and newer ones are";
 }
 
-/** By generation, then by time. Both are read from the id, because the store's timestamps are not trusted here. */
+/**
+ * Sorts by generation, then by time. Both come from the id, because the store's modification times are not trusted
+ * here.
+ */
 function byAge(a: StoredCheckpoint, b: StoredCheckpoint): number {
   return a.generation - b.generation || a.takenAtMs - b.takenAtMs || (a.id < b.id ? -1 : 1);
 }

@@ -1,14 +1,19 @@
-/** Reasons to distrust an object store's list of checkpoints. If there are any, nothing is deleted without `--force`. */
+/**
+ * A safety check before pruning. Members announce their checkpoints in the replicated database, so the object store's
+ * listing can be compared with those announcements. If an announced checkpoint is missing, the listing cannot be
+ * trusted, and nothing is deleted without `--force`.
+ */
 import { partsOfId } from "../manifest/keys.js";
 import type { RetentionPolicy } from "./policy.js";
 import type { StoredCheckpoint, Retention } from "./retention.js";
 
 export interface KnownCheckpoints {
   readonly stored: readonly StoredCheckpoint[];
-  /** Checkpoints that the cluster's members have noted in their own database. */
+  /** The ids of the checkpoints that the members have announced. */
   readonly noted: readonly string[];
 }
 
+/** Returns one message for each announced checkpoint that is unexpectedly missing. */
 export function safetyObjections(
   { asOfMs }: Pick<Retention, "asOfMs">,
   policy: RetentionPolicy,
@@ -22,8 +27,8 @@ export function safetyObjections(
 }
 
 /**
- * Members record the newest bases, which are never deleted. A recorded delta may have been deleted when its retention ended. An id
- * that this release cannot read says nothing about its age, and so is no objection.
+ * An announced base must exist, because only the newest bases are announced, and those are never pruned. An announced
+ * delta may have expired. An id that this release cannot parse has no known age, so it is ignored.
  */
 function shouldExist(id: string, asOfMs: number, { deltaMs }: RetentionPolicy): boolean {
   const parts = partsOfId(id);

@@ -1,11 +1,12 @@
 /**
- * The requests of an object store to one bucket, with a check of each reply.
+ * Sends the S3 requests of `S3ObjectStore` to one bucket, and validates each response.
  *
- * Bodies are buffers and not streams, so that every request can be repeated. Each PUT carries Content-MD5, which every server
- * checks, and the reply must name the same digest. Each GET is compared with the digest that the server names.
+ * Bodies are buffers rather than streams, so that every request can be retried. Each PUT carries Content-MD5, which
+ * every server checks, and the response must name the same digest. Each GET is compared with the digest that the server
+ * names.
  *
- * A server may close its connection after any reply. So an operation that needs several requests repeats each of them on its own:
- * starting over would meet the same closed connection every time.
+ * An operation that needs several requests retries each of them separately. A server may close its connection after any
+ * response, so restarting the whole operation could run into a closed connection at the same step every time.
  */
 import { createHash } from "node:crypto";
 import { addAbortSignal, type Readable } from "node:stream";
@@ -19,9 +20,9 @@ import type { S3Limits } from "./s3-limits.js";
 import type { S3Place } from "./s3-url.js";
 import { s3Sdk } from "./sdk.js";
 
-/** A part of a list; `next` continues it. */
+/** One page of a listing. `next` is the token for the following page, if there is one. */
 export interface Page {
-  /** With keys relative to the store's prefix. May include objects of other programs. */
+  /** The keys are relative to the store's prefix. The page may include objects that other programs wrote. */
   readonly objects: readonly StoredObject[];
   readonly next: string | undefined;
 }
@@ -33,10 +34,10 @@ interface PageRange {
   readonly most: number;
 }
 
-/** Makes one request, and repeats it as necessary. */
+/** Sends one request, and retries it as necessary. */
 export type Send = <T>(request: Attempt<T>) => Promise<T>;
 
-/** `unsure`: the object exists, and an earlier attempt whose reply was lost may have created it. */
+/** `unsure` means that the object exists, and that an earlier attempt whose response was lost may have created it. */
 type Written = "created" | "exists" | "unsure";
 
 interface ReadObject {
@@ -48,12 +49,12 @@ interface ReadObject {
 const WRITE_ID = "patina-write";
 
 /**
- * `checkKey` refuses this name, so no checkpoint uses it and it is never listed. It is never deleted either, so that writers
- * need no right to delete.
+ * The key of the object that tests If-None-Match. `checkKey` rejects this name, so no checkpoint uses it, and listings
+ * omit it. The object is never deleted, so that writers need no permission to delete.
  */
 export const CREATE_ONLY_PROBE = ".create-only";
 
-/** Storage classes whose objects cannot be read at once. */
+/** Objects in these storage classes cannot be read immediately. */
 const ARCHIVES = new Set(["GLACIER", "DEEP_ARCHIVE"]);
 
 /** Throws the SDK's errors, and those of `s3-error.ts` for invalid replies that the SDK accepts. */
@@ -71,8 +72,9 @@ export class S3Bucket {
   }
 
   /**
-   * If a reply was lost, the existing object shows whether this write created it: by `writeId`, which no other write may use, or by
-   * its bytes alone if the object has no such id.
+   * Creates an object unless it exists. If a response was lost, it reads the existing object to find out whether this
+   * call created it. It compares the bytes, and also `writeId` if the object has one. `writeId` must be unique to this
+   * call.
    */
   async put(key: string, bytes: Uint8Array, send: Send, writeId?: string): Promise<"created" | "exists"> {
     const outcome = await this.write(key, bytes, send, writeId);
@@ -101,7 +103,7 @@ export class S3Bucket {
         checkDigest(reply.ETag, reply.ServerSideEncryption, digest.toString("hex"));
         return "created";
       } catch (error) {
-        // R2 and Google take one write of a key each second, so they may throttle the loser of a race instead of refusing it.
+        // R2 and Google accept one write per key per second, so the loser of a race may get 429 instead of 412.
         const isThrottled = statusOf(error) === 429 && key !== CREATE_ONLY_PROBE;
         const winner = isThrottled ? await this.#read(key, abortSignal).catch(() => undefined) : undefined;
         if (statusOf(error) !== 412 && winner === undefined) throw error;
@@ -115,8 +117,9 @@ export class S3Bucket {
   }
 
   /**
-   * A HEAD reply has no body that names the error: a 404 may mean a missing bucket, a 403 anything, and both may come from
-   * another server. So a LIST decides, whose errors are precise.
+   * A HEAD response has no body that names the error. A 404 may mean a missing bucket, a 403 may mean anything, and
+   * both may come from a server that is not S3. After such a response, the method asks again with LIST, whose errors
+   * are precise.
    */
   async head(key: string, send: Send): Promise<ObjectFacts | undefined> {
     const first = await send(async (signal) =>
@@ -128,7 +131,8 @@ export class S3Bucket {
     if (typeof first !== "string") return first;
     const listed = await this.#listed(key, send);
     if (listed === undefined) return undefined;
-    // Another writer has just created the object, or the refusal is real and comes again.
+    // The object exists. Either another writer has just created it, or access really is denied, and a second HEAD fails
+    // too.
     if (first === "refused") return send(async (signal) => this.#facts(key, signal));
     return { bytes: listed.bytes, modifiedAtMs: listed.modifiedAtMs };
   }
@@ -155,7 +159,7 @@ export class S3Bucket {
     try {
       await this.#client.send(new this.#sdk.DeleteObjectCommand(this.#named(key)), { abortSignal });
     } catch (error) {
-      // Google answers so where S3 reports success, as after an attempt whose answer was lost.
+      // Google returns NoSuchKey where S3 reports success, for example on a retry after a lost response.
       if (nameOf(error) !== "NoSuchKey") throw error;
     }
   }
@@ -166,8 +170,9 @@ export class S3Bucket {
   }
 
   /**
-   * If the right to list is limited to a prefix, Ceph denies access to an absent object. A denial counts as absence only if a LIST
-   * succeeds and lacks the key. Otherwise a second read decides, since the object may have been created in between.
+   * Reads an object. If the permission to list is limited to a prefix, Ceph returns AccessDenied for a missing object.
+   * That error counts as absence only if a LIST succeeds and lacks the key. Otherwise the method reads again, since the
+   * object may have been created in between.
    */
   async #find(key: string, send: Send): Promise<ReadObject | undefined> {
     const first = await send(async (signal) =>
@@ -181,7 +186,10 @@ export class S3Bucket {
     return send(async (signal) => this.#read(key, signal));
   }
 
-  /** A key sorts before all others that start with it. An empty page proves nothing while the list goes on. */
+  /**
+   * Looks up one key with LIST. The first result is enough, because a key sorts before all longer keys that start with
+   * it. An empty page that has a continuation token does not prove that the key is missing.
+   */
   async #listed(key: string, send: Send): Promise<StoredObject | undefined> {
     for (let from: string | undefined; ;) {
       const range = { from, most: 1 };

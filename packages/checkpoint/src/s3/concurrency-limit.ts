@@ -1,4 +1,7 @@
-/** Limits how many operations run at once. Others wait in order, up to a limit, and further ones are refused. */
+/**
+ * Limits how many operations on an S3 store run at once. Further operations wait in a queue, in order. The queue is
+ * limited too, so that a stalled server causes errors instead of unlimited memory use.
+ */
 import { AppError } from "@patina/base";
 
 export class ConcurrencyLimit {

@@ -1,4 +1,9 @@
-/** Tests whether a server respects If-None-Match, and remembers the result. A server may stop doing so at any time. */
+/**
+ * Tests whether an S3 server respects If-None-Match, which Patina relies on to create objects without overwriting them.
+ * The test writes the same object twice, and expects the server to reject a write. The last result is remembered, but
+ * the test can be repeated, because a server may change. For example, Ceph ignores the header once versioning is
+ * enabled.
+ */
 import { AppError } from "@patina/base";
 import { CREATE_ONLY_PROBE, type S3Bucket, type Send } from "./bucket.js";
 import { withSettings } from "./s3-url.js";
@@ -18,7 +23,7 @@ export class CreateOnlyCheck {
     this.#send = send;
   }
 
-  /** Whether a test has finished, so that the store has the test's object. */
+  /** Whether a test has finished, which also means that the test object exists in the store. */
   get hasRun(): boolean {
     return this.#result !== undefined;
   }
@@ -28,7 +33,10 @@ export class CreateOnlyCheck {
     return this.#result?.fault;
   }
 
-  /** Costs one request, two if the store is new, and three if it is faulty. Throws as the store does, and then keeps the last result. */
+  /**
+   * Runs the test, which takes one request, two if the store is new, or three if it is faulty. If a request fails, it
+   * throws and keeps the previous result.
+   */
   async run(): Promise<void> {
     this.#running ??= this.#writeTwice().finally(() => (this.#running = undefined));
     return this.#running;
@@ -43,7 +51,10 @@ export class CreateOnlyCheck {
     this.#result = { fault: this.#overwrites(await this.#likelyCause()) };
   }
 
-  /** These credentials may have no right to read the bucket's settings. */
+  /**
+   * Returns a sentence about versioning for the error message. The credentials may lack permission to read that
+   * setting.
+   */
   async #likelyCause(): Promise<string> {
     const isVersioned = await this.#send(async (signal) => this.#bucket.isVersioned(signal)).catch(() => undefined);
     if (isVersioned === undefined)

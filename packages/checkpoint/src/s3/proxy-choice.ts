@@ -1,16 +1,23 @@
-/** Decides from `HTTPS_PROXY` and `NO_PROXY` whether an HTTPS request goes through a proxy. The rules are those that curl and Go share. */
+/**
+ * Decides from the environment variables `HTTPS_PROXY` and `NO_PROXY` whether a request to an S3 store goes through a
+ * proxy. There is no standard for these variables, so this file follows the rules that curl and Go have in common. It
+ * also explains to the operator why a proxy setting is being ignored.
+ */
 import { BlockList, isIP } from "node:net";
 import { type HostSettings, isLoopback } from "@patina/system";
 
-/** Undefined for a direct connection, also if the variable names no HTTP proxy, such as one for SOCKS. */
+/**
+ * Returns the proxy to use, or undefined for a direct connection. A proxy that does not speak HTTP, such as SOCKS, is
+ * ignored.
+ */
 export function proxyFor(host: string, port: number, settings: HostSettings): URL | undefined {
   const proxy = readProxy(variable("https_proxy", settings)?.value ?? "");
   return typeof proxy === "string" || isExcepted(host, port, settings) ? undefined : proxy;
 }
 
 /**
- * Why a server is dialled directly, although curl would take a proxy for it. That is no error, since the direct way may work. The text
- * never has the value, which may hold a password.
+ * Returns a warning if Patina connects to this server directly although curl would use a proxy. This is not an error,
+ * because the direct connection may work. The warning never quotes the variable's value, which may contain a password.
  */
 export function whyIgnored({ protocol, hostname, port }: URL, settings: HostSettings): string | undefined {
   const isHttps = protocol === "https:";
@@ -24,7 +31,7 @@ export function whyIgnored({ protocol, hostname, port }: URL, settings: HostSett
   return `${named.name} is ignored, and the store is dialled directly: ${why}, or add ${host} to NO_PROXY if the direct way is right`;
 }
 
-/** The name in lower case comes first. */
+/** Reads an environment variable. The lower-case name takes precedence over the upper-case one. */
 function variable(
   lower: "https_proxy" | "http_proxy" | "all_proxy" | "no_proxy",
   settings: HostSettings,
@@ -34,11 +41,11 @@ function variable(
   return value ? { name, value } : undefined;
 }
 
-/** The proxy, or else the cause and the remedy. */
+/** Parses a proxy setting. If the setting is unusable, it returns a text with the cause and the remedy. */
 function readProxy(value: string): URL | string {
   const text = /^[a-z][a-z\d+.-]*:\/\//i.test(value) ? value : `http://${value}`;
   if (!/^https?:/i.test(text)) return "it names no HTTP proxy. Write http://HOST:PORT or https://HOST:PORT";
-  // In `ops:123#x@proxy`, a URL's host is `ops`.
+  // These characters end the host part of a URL. For example, `ops:123#x@proxy` would be read as the host `ops`.
   if (/\/\/.*[#?/\\].*@/.test(text))
     return "its password or user has a #, ?, / or \\. Write these as %23, %3F, %2F and %5C";
   if (!URL.canParse(text)) return "it is no URL. Write http://HOST:PORT, or http://USER:PASSWORD@HOST:PORT";
@@ -47,7 +54,10 @@ function readProxy(value: string): URL | string {
   return url;
 }
 
-/** A `%` that begins no escape stands for itself, as in `50%off`. */
+/**
+ * Normalises percent-encoding. A `%` that does not start a valid escape is taken literally, as in the password
+ * `50%off`.
+ */
 function escaped(part: string): string {
   return part.replaceAll(/(?:%[\da-f]{2})+|%/gi, (escapes) => {
     try {
@@ -64,7 +74,10 @@ function isExcepted(host: string, port: number, settings: HostSettings): boolean
   return isLoopback(name) || exceptions.some((entry) => covers(entry, name, port));
 }
 
-/** An entry is `*`, a domain, an address or a network, and may end in a port. */
+/**
+ * Whether an entry of `NO_PROXY` matches the host. An entry is `*`, a domain, an address or a network, and may end in a
+ * port.
+ */
 function covers(entry: string, host: string, port: number): boolean {
   if (entry === "*") return true;
   const [, bracketed, plain, onlyPort] = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(entry) ?? [];

@@ -1,9 +1,9 @@
 /**
- * Repeats requests that failed for a reason that may pass. The SDK's own retries are over in half a second, and stop altogether once
- * a few dozen requests have failed.
+ * Retries S3 requests that failed for a temporary reason, with exponential backoff. This replaces the AWS SDK's own
+ * retries, which give up after half a second, and stop altogether once a few dozen requests have failed.
  *
- * A store that has never answered gets only a few attempts, since its address is probably wrong. A store that has answered is
- * probably restarting, and is waited for.
+ * If the store has never responded, its address is probably wrong, so a request gets only a few attempts. If it has
+ * responded before, it is probably restarting, so the retries continue for up to `outageMs`.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { AppError } from "@patina/base";
@@ -14,21 +14,27 @@ import type { S3Limits } from "./s3-limits.js";
 const FIRST_PAUSE_MS = 100;
 const PAUSE_MS_MAX = 3000;
 
-/** `isRepeat`: an earlier attempt may have reached the store. */
+/**
+ * Sends a request once. `isRepeat` is true for a retry, in which case an earlier attempt may have reached the store.
+ */
 export type Attempt<T> = (signal: AbortSignal, isRepeat: boolean) => Promise<T>;
 
-/** Gives an error of the SDK its code. `earlier` is that of the attempt before. */
+/** Converts an SDK error to an `AppError`. `earlier` is the error of the previous attempt. */
 type Explain = (thrown: unknown, earlier: unknown) => AppError;
 
 export class Retries {
   readonly #limits: S3Limits;
+  /**
+   * Whether a request has succeeded, and no outage has outlasted `outageMs` since. Only then is an outage worth waiting
+   * for.
+   */
   #hasWorked = false;
 
   constructor(limits: S3Limits) {
     this.#limits = limits;
   }
 
-  /** Throws the error of the last attempt. */
+  /** Calls `attempt` until it succeeds or the retries are used up, and then throws the last attempt's error. */
   async run<T>(attempt: Attempt<T>, explain: Explain, attemptMs = this.#limits.attemptMs): Promise<T> {
     const { attempts, outageMs } = this.#limits;
     let patience: AbortSignal | undefined;
@@ -43,12 +49,13 @@ export class Retries {
         earlier = thrown;
         const isDown = isOutage(error) && !isMishap(thrown);
         if (!isDown && !isMishap(thrown)) throw error;
-        // A kept connection may have been closed at any time, so even a caller without patience gets a new one.
+        // The server may close a keep-alive connection at any time, so allow one retry even if retries are turned off.
         const attemptsMax = this.#hasWorked && isClosedConnection(thrown) ? Math.max(attempts, 2) : attempts;
         patience ??= AbortSignal.timeout(outageMs);
-        // Requests that follow a given-up outage, such as those that clean up, must not wait for it again.
+        // The outage has lasted too long. Later requests, such as those that clean up, must not each wait for it again.
         if (isDown && patience.aborted) this.#hasWorked = false;
-        if (count >= attemptsMax && !(isDown && this.#hasWorked)) throw error;
+        const waitsForRecovery = isDown && this.#hasWorked;
+        if (count >= attemptsMax && !waitsForRecovery) throw error;
       }
       await delay(Math.min(PAUSE_MS_MAX, FIRST_PAUSE_MS * 2 ** (count - 1)));
     }

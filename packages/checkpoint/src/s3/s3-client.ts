@@ -1,4 +1,8 @@
-/** The SDK's client, configured so that every wait ends, and that replies of other kinds of servers are refused. */
+/**
+ * Creates the AWS SDK client for an S3 store. The client has timeouts, so that a hanging server cannot block a request
+ * forever. It also inspects each response, in order to read the server's clock and to reject servers that are not S3,
+ * such as a captive portal.
+ */
 import type { S3Client } from "@aws-sdk/client-s3";
 import { NotS3Error } from "./s3-error.js";
 import type { S3Limits } from "./s3-limits.js";
@@ -6,17 +10,22 @@ import type { S3Place } from "./s3-url.js";
 import { s3Sdk } from "./sdk.js";
 import { StoreAgent } from "./store-agent.js";
 
-/** Facts that every reply contains. */
+/** The facts that are extracted from every response. */
 export interface ReplyFacts {
   readonly status: number;
   /** The server's clock, from the Date header; undefined if the header is missing or invalid. */
   readonly dateMs: number | undefined;
 }
 
-/** The client passes this on to its sources of credentials, which would otherwise read each file once in the life of the process. */
+/**
+ * The client passes this option to its credential providers, which would otherwise read each file only once per
+ * process.
+ */
 const READS_FILES_AGAIN = { ignoreCache: true };
 
-/** With an `idleMs` of 0, silence ends no request. `credentials` are those of another client for the same store. */
+/**
+ * An `idleMs` of 0 disables the idle timeout. Pass `credentials` to share those of another client for the same store.
+ */
 export function createS3Client(
   place: S3Place,
   limits: S3Limits,
@@ -49,7 +58,7 @@ export function createS3Client(
       inspect(result.response as Reply, onReply);
       return result;
     },
-    // Innermost, to see the reply before the SDK changes it.
+    // This middleware is the innermost, so it sees the response before the SDK changes it.
     { name: "patinaReply", step: "deserialize", priority: "low" },
   );
   return client;
@@ -68,8 +77,8 @@ interface Reply {
 }
 
 /**
- * An HTML page comes from another kind of server, even with status 200 or 404. Gateway errors are recognized by their 5xx
- * status.
+ * Reports a response's status and date, and throws if it is an HTML page, which no S3 server sends, even with status
+ * 200 or 404. A page with a 5xx status is let through, because it is a gateway's error, which counts as an outage.
  */
 function inspect({ statusCode, headers, body }: Reply, onReply: (facts: ReplyFacts) => void): void {
   const dateMs = Date.parse(headers["date"] ?? "");

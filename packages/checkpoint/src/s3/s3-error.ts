@@ -1,6 +1,7 @@
 /**
- * Maps the errors of S3 servers and of the network to Patina's codes and hints. Errors with different remedies have different
- * codes.
+ * Converts the errors of S3 servers, of the AWS SDK and of the network to Patina's errors, each with a code and a hint
+ * for the operator. Errors that need different remedies get different codes. `store-failure.ts` then uses the code to
+ * tell an outage from a rejection or from damage.
  */
 import { AppError, type ErrorCode, messageOf } from "@patina/base";
 import type { StoreFailure } from "../store-failure.js";
@@ -25,25 +26,25 @@ export class ProxyUnreachableError extends Error {
   override readonly name = "ProxyUnreachableError";
 }
 
-/** The proxy wants a password, or does not allow the store. */
+/** The proxy requires a password, or does not allow connections to the store. */
 export class ProxyRefusedError extends Error {
   override readonly name = "ProxyRefusedError";
 }
 
-/** The source of a role's keys has worked before, and gives none now. */
+/** The provider of a cloud role's credentials has worked before, but returns none now. */
 export class RoleUnreachableError extends Error {
   override readonly name = "RoleUnreachableError";
 }
 
 export interface S3Context {
-  /** As in "cannot write KEY". */
+  /** The operation for the error message, such as "write" in "cannot write KEY". */
   readonly verb: string;
   readonly key: string;
   readonly url: string;
   readonly bucket: string;
   /** This host's clock minus the server's, if both are known. */
   readonly skewMs: number | undefined;
-  /** What the attempt before has thrown. */
+  /** The error of the previous attempt, if there was one. */
   readonly earlier: unknown;
   /** The warning, if the host names a proxy that the request has not used. */
   readonly ignoredProxy?: string | undefined;
@@ -53,7 +54,7 @@ interface Remedy {
   readonly code: ErrorCode;
   readonly what: string;
   readonly hint: string;
-  /** Only where the code alone would say another kind. */
+  /** The kind of failure. It is set only where it differs from the kind that `code` implies. */
   readonly failure?: StoreFailure;
 }
 
@@ -135,6 +136,7 @@ const UNSUPPORTED: Remedy = {
   hint: "Use a store that does, or add create_only=0 to its URL. `patina checkpoint doctor` says what that risks.",
 };
 
+/** The remedies by error name, which comes from the S3 server, the SDK, Node or one of the classes above. */
 const REMEDIES: Readonly<Record<string, Remedy>> = {
   CredentialsProviderError: {
     code: "object-store-no-credentials",
@@ -225,7 +227,10 @@ const REMEDIES: Readonly<Record<string, Remedy>> = {
   HPE_INVALID_VERSION: NOT_S3,
 };
 
-/** For replies that name no error: to a HEAD request, or from a gateway in front of the store. */
+/**
+ * The remedies for responses without an error name, such as those to a HEAD request or from a gateway in front of the
+ * store.
+ */
 const REMEDIES_BY_STATUS: Readonly<Record<number, Remedy>> = {
   301: REGION,
   302: REGION,
@@ -241,7 +246,10 @@ const REMEDIES_BY_STATUS: Readonly<Record<number, Remedy>> = {
   507: FULL,
 };
 
-/** Never throws. Errors without a specific remedy become `object-store`. */
+/**
+ * Converts any error to an `AppError`, and never throws. An error without a specific remedy gets the code
+ * `object-store`.
+ */
 export function s3Error(
   thrown: unknown,
   { verb, key, url, bucket, skewMs, earlier, ignoredProxy }: S3Context,
@@ -273,17 +281,20 @@ export function s3Error(
   );
 }
 
+/** Returns the kind of failure in the cases where the error code alone would give the wrong kind. */
 function failureBehind(thrown: unknown, remedy: Remedy | undefined, earlierRead: unknown): StoreFailure | undefined {
-  // A faulty link changes other bytes each time, so the same wrong digest twice comes from the store's disk.
+  // A faulty network corrupts different bytes each time, so the same wrong digest twice means that the stored object is
+  // damaged.
   if (thrown instanceof CorruptError && messageOf(earlierRead) === thrown.message) return "damage";
   const status = statusOf(thrown) ?? 0;
   return remedy === undefined && (status >= 500 || status === 409) ? "outage" : undefined;
 }
 
-/** Whether the next attempt may succeed at once, although the store is not down. */
+/** Whether the error affects only this attempt, so that an immediate retry may succeed. */
 export function isMishap(thrown: unknown): boolean {
   const [remedy, status] = [remedyOf(thrown), statusOf(thrown)];
-  // The SDK signs the next request with the store's time. AWS answers 409 to one of two concurrent writes.
+  // After a clock error, the SDK signs the next request with the store's time. AWS returns 409 to one of two concurrent
+  // writes.
   const { $metadata: metadata } = (thrown ?? {}) as { $metadata?: { clockSkewCorrected?: boolean } };
   const isClock = metadata?.clockSkewCorrected === true || remedy?.code === "object-store-clock";
   return isClock || status === 409 || remedy === CORRUPT;
@@ -293,7 +304,10 @@ export function isClosedConnection(thrown: unknown): boolean {
   return ["ECONNRESET", "EPIPE"].includes(nameOf(thrown));
 }
 
-/** Whether other keys could succeed. Some servers answer a key that they no longer know with a plain denial. */
+/**
+ * Whether fresh credentials might help. That includes a plain denial, which some servers return for a deleted access
+ * key.
+ */
 export function isAboutKeys(thrown: unknown): boolean {
   const remedy = remedyOf(thrown);
   return remedy !== undefined && [KEY_UNKNOWN, SECRET_WRONG, EXPIRED, DENIED].includes(remedy);

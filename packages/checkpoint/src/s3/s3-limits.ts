@@ -1,23 +1,32 @@
-/** Limits on the duration, the retries and the number of requests to an S3 server. */
+/**
+ * The timeouts, retry counts and concurrency limits for requests to an S3 server. The defaults suit long transfers,
+ * which should survive a short outage. Callers that need a quick result, such as `patina status`, override some of
+ * them.
+ */
 
 export interface S3Limits {
-  /** To establish a connection. */
+  /** The timeout for establishing a connection. */
   readonly connectMs: number;
-  /** Without a byte in either direction. Ends requests to servers that hang, and bodies that stall. */
+  /**
+   * A request times out after this long without a byte in either direction, as when a server hangs or a body stalls.
+   */
   readonly idleMs: number;
-  /** For one attempt, however steadily its bytes move. It then fails with `object-store-timeout`. */
+  /** The longest time for one attempt, even if data is still flowing. It then fails with `object-store-timeout`. */
   readonly attemptMs: number;
-  /** The slowest upload of one large object that is waited for. Four of them share a link. */
+  /**
+   * The upload of a large object times out if it is slower than this. The limit allows for four uploads sharing one
+   * link.
+   */
   readonly uploadBytesPerSecondMin: number;
   /** Attempts per request, including the first. The pauses between them double from 0.1 s to 3 s. */
   readonly attempts: number;
-  /** How long attempts go on beyond that number, if a store that has worked before is down or overloaded. */
+  /** How long retries continue, regardless of `attempts`, if a store that has worked before is down or overloaded. */
   readonly outageMs: number;
-  /** Keys that name no end are read from their source again after this time, and whenever the store refuses them. */
+  /** Credentials without an expiry time are reloaded after this time, and whenever the store rejects them. */
   readonly keysKeptMs: number;
-  /** Requests in flight. Others wait. */
+  /** The most requests in flight. Further requests wait in a queue. */
   readonly concurrency: number;
-  /** Operations that may wait. Further ones are refused with `too-many`. */
+  /** The length of that queue. When it is full, operations fail with `too-many`. */
   readonly waiting: number;
   /** Larger objects are not read, since no object of a checkpoint is larger. */
   readonly objectBytes: number;

@@ -1,7 +1,10 @@
 /**
- * Objects in a bucket of S3 or a compatible server. Requests are limited in number and time, and each kind of failure has its
- * own error code. Objects are created with If-None-Match. The first write of each process tests whether the server respects it,
- * and servers that do not are refused, unless the caller prefers to go on.
+ * An object store in a bucket of S3 or a compatible server. This class adds concurrency limits, timeouts, retries and
+ * error codes to the raw requests in `bucket.ts`.
+ *
+ * Objects are created with If-None-Match, so that they are never overwritten. Before its first write, the store tests
+ * whether the server respects that header. If it does not, writes fail, unless the caller allows them with
+ * `toleratesRace`.
  */
 import type { S3Client } from "@aws-sdk/client-s3";
 import type { AppError } from "@patina/base";
@@ -26,8 +29,8 @@ import type { S3Place } from "./s3-url.js";
 import { StoreKeys } from "./store-keys.js";
 
 /**
- * Buffers of the kernel and of proxies take megabytes at once and pass them on unseen, so a slow upload looks silent. From this size
- * on, an upload is limited by a time that follows from its size, and not by silence.
+ * From this size on, an upload has a timeout that depends on its size, instead of the idle timeout. The kernel and
+ * proxies buffer megabytes at once, so a slow but healthy upload would look idle to this process.
  */
 const LARGE_BYTES = 128 << 10;
 
@@ -38,11 +41,14 @@ const WRITE_ID_BYTES = 12;
 
 export interface S3Options {
   readonly limits?: Partial<S3Limits>;
-  /** This host's clock, to report by how much it is wrong. */
+  /** This host's clock. It is used to state the clock difference when the server rejects a request's time. */
   readonly wallMs?: (() => number) | undefined;
-  /** Gives each write an id. Without one, two writers of the same bytes may both count as the creator after a lost reply. */
+  /**
+   * Generates an id for each write. Without ids, two writers of the same bytes may both count as the creator after a
+   * lost response.
+   */
   readonly entropy?: ((bytes: number) => Uint8Array) | undefined;
-  /** The keys that are still written if the server turns out to ignore If-None-Match, as with `create_only=0`. Default: none. */
+  /** Whether a key may still be written if the server turns out to ignore If-None-Match. By default, no key may. */
   readonly toleratesRace?: ((key: string) => boolean) | undefined;
 }
 
@@ -50,7 +56,7 @@ export class S3ObjectStore implements ObjectStore {
   readonly url: string;
   readonly client: S3Client;
   readonly place: S3Place;
-  /** Undefined with `create_only=0`. */
+  /** The test of If-None-Match. It is undefined if the URL has `create_only=0`. */
   readonly createOnly: CreateOnlyCheck | undefined;
   readonly #limits: S3Limits;
   readonly #bucket: S3Bucket;
@@ -79,6 +85,7 @@ export class S3ObjectStore implements ObjectStore {
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     checkKey(key);
+    // If the server would overwrite an existing object, checking first is the best that can be done.
     if (!(await this.#refusesOverwrite(key)) && (await this.head(key)) !== undefined) return "exists";
     const { idleMs, uploadBytesPerSecondMin } = this.#limits;
     const isLarge = bytes.length >= LARGE_BYTES;
@@ -106,7 +113,7 @@ export class S3ObjectStore implements ObjectStore {
     do {
       const range = { from, after, most: Math.min(most, PAGE_KEYS_MAX) };
       const page = await this.#request("list", prefix, (signal) => this.#bucket.list(prefix, range, signal));
-      // A server that ignores `start-after` is slow, but not wrong.
+      // Filter again, so that the result is correct even if the server ignores `start-after`.
       found.push(...page.objects.filter(({ key }) => isKey(key) && key > (after ?? "")));
       from = page.next;
     } while (from !== undefined && found.length < most);
@@ -127,7 +134,8 @@ export class S3ObjectStore implements ObjectStore {
         nowMs = this.#serverMs;
         return reply;
       });
-    // Any reply has the time. A HEAD costs a twelfth of a LIST, but is followed by one if the object is missing.
+    // Every response has a Date header. A HEAD costs a twelfth of a LIST, but needs an extra LIST if the object is
+    // missing, so it is used only once the test object exists.
     if (this.createOnly?.hasRun === true) await this.#bucket.head(CREATE_ONLY_PROBE, send);
     else await send(async (signal) => this.#bucket.list(CREATE_ONLY_PROBE, { most: 1 }, signal));
     return nowMs;
@@ -156,11 +164,14 @@ export class S3ObjectStore implements ObjectStore {
     return this.#concurrency.run(async () => this.#retries.run(attempt, explain, attemptMs));
   }
 
-  /** Whether the server can be relied on to keep an existing object. Throws if it cannot, and this key needs it. */
+  /**
+   * Whether the server can be relied on not to overwrite objects. If it cannot, this throws unless `toleratesRace`
+   * allows the key.
+   */
   async #refusesOverwrite(key: string): Promise<boolean> {
     if (this.createOnly === undefined) return false;
     const isTolerant = this.#options.toleratesRace?.(key) === true;
-    // A write is only refused after a new test, since the server may have been repaired.
+    // Repeat a failed test before rejecting a write, because the server may have been fixed.
     if (!this.createOnly.hasRun || (this.createOnly.fault !== undefined && !isTolerant)) await this.createOnly.run();
     const { fault } = this.createOnly;
     if (fault !== undefined && !isTolerant) throw fault;

@@ -1,6 +1,9 @@
 /**
- * `s3://bucket/prefix?endpoint=https://…&region=…&path_style=1&profile=…&checksums=…&create_only=0`: the location of a bucket,
- * and the options for its server. Such a URL never contains credentials, because URLs end up in logs.
+ * Parses the URL of an S3 store, which gives the bucket's location and the options for its server:
+ *
+ *     s3://bucket/prefix?endpoint=https://…&region=…&path_style=1&profile=…&checksums=…&create_only=0
+ *
+ * A URL that contains credentials is rejected, because URLs end up in logs.
  */
 import { AppError, messageOf } from "@patina/base";
 import { z } from "zod";
@@ -9,7 +12,7 @@ import { checkPrefix } from "../object-store.js";
 const flag = z.enum(["0", "1"]).transform((text) => text === "1");
 
 const parameters = z.strictObject({
-  /** For servers other than AWS. */
+  /** The server's URL, for servers other than AWS. */
   endpoint: z.url({ protocol: /^https?$/, error: "must be an http:// or https:// URL" }).optional(),
   region: z.string().min(1).optional(),
   /** Puts the bucket in the path instead of the host name. On by default if `endpoint` is set. */
@@ -25,7 +28,7 @@ const parameters = z.strictObject({
 export interface S3Place {
   readonly url: string;
   readonly bucket: string;
-  /** Empty, or ends in a slash. */
+  /** The prefix of all keys. It is empty or ends in a slash. */
   readonly prefix: string;
   readonly endpoint: string | undefined;
   readonly region: string | undefined;
@@ -76,7 +79,10 @@ export function withSettings(url: string, settings: Readonly<Record<string, stri
   return `${place}?${[...kept, ...Object.entries(settings).map((pair) => pair.join("="))].join("&")}`;
 }
 
-/** Earlier releases left these parts out without a word, so checkpoints may lie in `place`. */
+/**
+ * Rejects a URL with a port, a fragment or a repeated parameter. Earlier releases silently ignored those parts, so the
+ * hint says where any existing checkpoints are (`place`).
+ */
 function refuseIgnoredParts(url: URL, place: string): void {
   const used = new URL(url);
   [used.port, used.hash] = ["", ""];

@@ -1,6 +1,7 @@
 /**
- * Opens the HTTPS connections of the S3 client as other programs of the host do: through its proxy, and with its authorities. The choice is
- * made for each request, since the SDK asks other servers for the credentials of a role.
+ * The HTTP agent (Node's connection pool, not a Patina agent) for the S3 client's HTTPS connections. Like other
+ * programs on the host, it uses the proxy in `HTTPS_PROXY`, and trusts the host's CAs. It chooses the proxy for each
+ * request, because the SDK also contacts other servers to get a role's credentials.
  */
 import type { Agent as HttpAgent, ClientRequest } from "node:http";
 import { Agent as HttpsAgent } from "node:https";
@@ -17,7 +18,7 @@ const DIRECT = "direct";
 
 export class StoreAgent extends Agent {
   readonly #limits: S3Limits;
-  /** By the proxy's URL, the agents that keep the connections. */
+  /** One connection pool for each proxy URL, and one under `DIRECT`. */
   readonly #ways = new Map<string, HttpAgent>();
 
   constructor(limits: S3Limits) {
@@ -41,15 +42,18 @@ export class StoreAgent extends Agent {
   #open(proxy: URL | undefined): HttpAgent {
     const { concurrency, connectMs } = this.#limits;
     const options = { keepAlive: true, maxSockets: concurrency, secureContext: hostAuthorities() };
-    // The SDK's own limit ends the request, but would leave the connection to a silent proxy open.
+    // The SDK's own timeout fails the request, but would leave the connection to an unresponsive proxy open.
     return proxy === undefined ? new HttpsAgent(options) : new Tunnels(proxy, { ...options, timeout: connectMs });
   }
 }
 
-/** The library hands a proxy's refusal on as the server's answer, which would blame the store's credentials. */
+/**
+ * Reports a proxy's errors as such. The library passes a proxy's 403 on as the server's response, which would be blamed
+ * on the store's credentials.
+ */
 class Tunnels extends HttpsProxyAgent<string> {
   override async connect(request: ClientRequest, options: AgentConnectOpts): Promise<Socket> {
-    const { host: proxy } = this.proxy; // The whole URL may have a password.
+    const { host: proxy } = this.proxy; // Messages name only the host, because the URL may contain a password.
     let status = 0;
     request.once("proxyConnect", ({ statusCode }: { statusCode: number }) => (status = statusCode));
     const secured = { ...options, secureContext: hostAuthorities() };

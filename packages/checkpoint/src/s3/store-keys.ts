@@ -1,6 +1,7 @@
 /**
- * Keeps a client's credentials as new as their source. The SDK renews only those that name their end, and would keep the keys of a file
- * for as long as the process runs.
+ * Reloads an S3 client's credentials, so that an operator can replace an access key without restarting the agent. The
+ * AWS SDK refreshes only credentials that have an expiry time, and would keep those from a file for the life of the
+ * process.
  */
 import type { S3Client } from "@aws-sdk/client-s3";
 import { messageOf } from "@patina/base";
@@ -9,7 +10,10 @@ import { isAboutKeys, RoleUnreachableError } from "./s3-error.js";
 type Source = S3Client["config"]["credentials"];
 type Keys = Awaited<ReturnType<Source>>;
 
-/** The profiles that have had a role's keys in this process. An agent opens its store anew for each check, and the SDK forgets that. */
+/**
+ * The profiles that have received expiring credentials, as from a cloud role. The set is global to the process, because
+ * an agent creates a new client for each check of its store.
+ */
 const withRole = new Set<string | undefined>();
 
 export class StoreKeys {
@@ -25,10 +29,11 @@ export class StoreKeys {
     this.#kept = AbortSignal.timeout(keptMs);
   }
 
-  /** Repeats a request once, if the store has refused its keys and the source has others by now. */
+  /** Runs a request. If the store rejects the credentials, and reloading gives different ones, it retries once. */
   async use<T>(request: () => Promise<T>): Promise<T> {
     let used = await this.#held();
-    // Operators delete a replaced key only after they have seen that nothing uses it.
+    // Reload even while the old key works, because operators delete a replaced key only after they see that it is
+    // unused.
     if (this.#kept.aborted && used.expiration === undefined) used = await this.#readAgain(used);
     try {
       return await request();
@@ -44,13 +49,15 @@ export class StoreKeys {
       if (keys.expiration !== undefined) withRole.add(this.#profile);
       return keys;
     } catch (thrown) {
-      // The SDK reports a source that is down like one that was never configured.
+      // The SDK gives the same error for a provider that is down as for one that was never configured.
       const isSilent = thrown instanceof Error && thrown.name.endsWith("ProviderError") && withRole.has(this.#profile);
       throw isSilent ? new RoleUnreachableError(messageOf(thrown), { cause: thrown }) : thrown;
     }
   }
 
-  /** The former keys stay if there are no others, as while their file is being written. */
+  /**
+   * Reloads the credentials. It keeps the previous ones if that fails, for example while their file is being rewritten.
+   */
   async #readAgain(former: Keys): Promise<Keys> {
     this.#kept = AbortSignal.timeout(this.#keptMs);
     return this.#source({ forceRefresh: true }).catch(() => former);

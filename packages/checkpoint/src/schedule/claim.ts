@@ -1,7 +1,8 @@
 /**
- * A claim on the work of a period: a create-only object, so that members that cannot reach each other do not both take a base.
- * It only saves work, since two checkpoints at once do no harm. The claim of a dead owner expires by the store's clock, and the
- * next attempt is a new object.
+ * Lets a member claim one period's work, such as today's full checkpoint, by creating an object in the store. This
+ * keeps both sides of a network partition from doing the same work. A claim is only an optimisation, because two
+ * simultaneous checkpoints do no harm. If its owner dies, the claim expires by the store's clock, and another member
+ * creates a claim with the next attempt number.
  */
 import { canonicalBytes } from "../manifest/canonical-json.js";
 import { isFutureDated } from "../manifest/future-dated.js";
@@ -14,14 +15,14 @@ export interface Claim {
   readonly generation: number;
   /** The node that claims the work. */
   readonly by: string;
-  /** A claim of another node that is older than this has expired. */
+  /** The age at which an existing claim expires, or a function that computes it from the time of that claim. */
   readonly ttlMs: number | ((claimedAtMs: number) => number);
 }
 
-/** The number of owners that may die in one period. After that, the work waits for the next period. */
+/** The most claims for one period. Once that many have expired, the work waits for the next period. */
 const ATTEMPTS_MAX = 20;
 
-/** Whether this node has to do the work. */
+/** Tries to claim the work, and returns true if this node should do it. */
 export async function claimPeriod(objects: ObjectStore, cluster: string, claim: Claim): Promise<boolean> {
   const bytes = canonicalBytes({ fmt: 1, by: claim.by });
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -31,7 +32,8 @@ export async function claimPeriod(objects: ObjectStore, cluster: string, claim: 
     if (found === undefined) return false; // The claim was garbage-collected meanwhile, so the period is long over.
     const nowMs = await objects.now();
     const ttlMs = typeof claim.ttlMs === "number" ? claim.ttlMs : claim.ttlMs(found.modifiedAtMs);
-    // A claim from before the clock was set back would otherwise hold for as long as the step.
+    // A claim dated in the future counts as expired. Otherwise, setting the clock back by a day would block the work
+    // for a day.
     if (nowMs - found.modifiedAtMs <= ttlMs && !isFutureDated(found.modifiedAtMs, nowMs)) return false;
   }
   return false;

@@ -1,11 +1,14 @@
 /**
- * When the next checkpoint of a cluster is due, and of which level. Periods follow the object store's clock, so that all
- * members agree on them. It does no harm if a member checks late, twice, or at the same time as another one.
+ * Decides whether a checkpoint is due, and of which level. A base is a full checkpoint, and the other levels are
+ * deltas:
  *
- *   d0   every 10 s, since the newest checkpoint of any level       d2   every hour, since the newest base or d2
- *   d1   every 5 min, since the newest base, d2 or d1               base every day, or when too much has changed
+ *   d0     every 10 s, with the changes since the newest checkpoint of any level
+ *   d1     every 5 minutes, with the changes since the newest base, d2 or d1
+ *   d2     every hour, with the changes since the newest base or d2
+ *   base   every day, or when too much has changed
  *
- * So a restore reads at most a base, 23 d2, 11 d1 and 29 d0.
+ * A restore therefore reads at most a base, 23 d2, 11 d1 and 29 d0. Periods follow the object store's clock, so that
+ * all members agree on them. It does no harm if a member checks late, twice, or at the same time as another member.
  */
 import { isFutureDated } from "../manifest/future-dated.js";
 import { type Level, LEVELS } from "../manifest/keys.js";
@@ -13,9 +16,9 @@ import { type Level, LEVELS } from "../manifest/keys.js";
 export interface ScheduleConfig {
   /** The length of a level's period, in milliseconds. */
   readonly periodMs: Readonly<Record<Level, number>>;
-  /** Each member waits this long for every member before it in turn. */
+  /** Before it takes a due checkpoint, a member waits this long for each member that is ahead of it (see `turn.ts`). */
   readonly turnMs: number;
-  /** While nothing changes, a checkpoint is still taken this often, to show that. */
+  /** While no data changes, a checkpoint is still taken this often, to show that the backup is current. */
   readonly heartbeatMs: number;
 }
 
@@ -30,7 +33,7 @@ export type Newest = ReadonlyMap<Level, number>;
 
 export interface Due {
   readonly level: Level;
-  /** The period of this level that has no checkpoint yet. */
+  /** The number of the current period, counted from 1970 in this level's period length. */
   readonly period: number;
 }
 

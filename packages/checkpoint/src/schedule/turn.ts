@@ -1,11 +1,12 @@
 /**
- * Decides which member does a piece of work. All members compute the same order without exchanging messages, and if the first
- * member is down, the second soon follows.
+ * Decides in which order members attempt a piece of backup work, such as the next checkpoint. All members compute the
+ * same order by rendezvous hashing, so they need no leader and no messages. If the first member is down, the second
+ * soon takes over.
  */
 import { rendezvous } from "@patina/base";
 import type { Work } from "../manifest/keys.js";
 
-/** How many members come before this one; 0 for the first. `members` includes this one. */
+/** Returns the number of members ahead of `self`, which is 0 for the first. `members` must include `self`. */
 export function turnOf(
   self: string,
   members: readonly string[],

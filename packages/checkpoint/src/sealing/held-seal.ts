@@ -1,6 +1,11 @@
 /**
- * The seal that one process holds for a store. The store may be emptied or exchanged while an agent runs, and objects sealed with a key
- * that the store lacks would be useless. So each write first checks that the key's record is still there.
+ * Loads and caches the key of a signed or encrypted object store. The store keeps its key in small records, which are
+ * encrypted with the operator's key file (the ring). A seal is the pair of functions that protect and open objects with
+ * the store's key.
+ *
+ * The store may be emptied or replaced while an agent runs, and objects that were sealed with a key which the store no
+ * longer has would be unreadable. Each write therefore first checks that the key's record still exists, and restores it
+ * if necessary.
  */
 import { must } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
@@ -21,12 +26,12 @@ import {
 } from "./store-key.js";
 
 export interface Sealing {
-  /** Undefined to read the key file at the first use. */
+  /** The content of the key file, or undefined to read the file on first use. */
   readonly ring: KeyRing | undefined;
   /** Reads the key file again, since a rotation changes it. */
   readonly rereadRing?: () => Promise<KeyRing>;
   readonly entropy: Entropy;
-  /** The record that this process has opened is gone or changed. */
+  /** Called when the record from which this process got the key is missing or has changed. */
   readonly onKeyChanged?: (() => void) | undefined;
 }
 
@@ -47,19 +52,24 @@ export class HeldSeal {
     this.#lastRing = sealing.ring;
   }
 
-  /** Known after the first read or write. Its mode and names no longer change once it has opened the store. */
+  /**
+   * The key file's content, which is available after the first read or write. Once it has opened the store, its `mode`
+   * and `names` are fixed.
+   */
   get ring(): KeyRing {
     return must(this.#lastRing, "a key file that was read");
   }
 
-  /** Undefined while the store is empty. Reading creates no key, so that readers need no right to write. */
+  /** Returns undefined while the store is empty. It never creates a key, so readers need no write permission. */
   async forReading(): Promise<Seal | undefined> {
     if (this.#held !== undefined) return this.#held.seal;
     const found = await findStoreKey(this.#store, await this.#ring());
     return found && this.#hold(found);
   }
 
-  /** Creates the store's key, or gives an emptied store its key back. */
+  /**
+   * Returns the seal. It creates the key of a new store, and writes the cached key back to a store that was emptied.
+   */
   async forWriting(): Promise<Seal> {
     const held = this.#held;
     if (held !== undefined && (await this.#isRecorded(held))) return held.seal;
@@ -73,14 +83,20 @@ export class HeldSeal {
     return this.#hold(found ?? (await this.#recordAgain(held, ring, failed)));
   }
 
-  /** Call it after an object did not open: the store may have another key by now. */
+  /**
+   * Reloads the key if its record has changed. Call it when an object fails authentication, since the store may have a
+   * new key.
+   */
   async afresh(): Promise<Seal | undefined> {
     const held = this.#held;
     if (held === undefined || (await this.#isRecorded(held))) return held?.seal;
     return this.#hold((await searchStoreKey(this.#store, await this.#ring())).found ?? held);
   }
 
-  /** Replaces damaged, missing and old records. Throws if a new process could not open the store. Undefined while that is empty. */
+  /**
+   * Replaces damaged, missing and old key records. Throws if a new process could not open the store, and returns
+   * undefined if the store is empty.
+   */
   async keep(): Promise<KeptKey | undefined> {
     await this.forReading();
     const held = this.#held;
@@ -102,8 +118,11 @@ export class HeldSeal {
   }
 
   /**
-   * The store need not be empty: uploads may have been under way, and other agents still hold the same key. But an unsealed store may
-   * have taken this one's place, and a key's record would lock its own fleet out.
+   * Writes the cached key back to a store that has lost its key records. The store need not be empty, because uploads
+   * may have been in progress, and other agents still use the same key.
+   *
+   * If none of the sampled objects opens with the key, this throws instead. Another fleet's unencrypted store may have
+   * replaced ours, and a key record there would lock that fleet out.
    */
   async #recordAgain({ seal, key }: Held, ring: KeyRing, failed: KeySearch["failed"]): Promise<StoreKey> {
     const samples = await samplesOf(this.#store, await this.#store.list("v1/"));
@@ -116,8 +135,8 @@ export class HeldSeal {
   }
 
   /**
-   * The last ring serves if the file is gone, or is now that of another store. Until a ring has opened the store, any file replaces it: an
-   * operator may have corrected a wrong one.
+   * Rereads the key file. If the file is gone, or now belongs to another store, the remembered content is used instead.
+   * Until the store has been opened, any file is accepted, because an operator may have just replaced a wrong one.
    */
   async #ring(): Promise<KeyRing> {
     const present = await this.#sealing.rereadRing?.().catch((thrown: unknown) => {
@@ -137,6 +156,7 @@ export class HeldSeal {
   }
 }
 
+/** Whether the store has records for a key that the key file lacks, as after a rotation. */
 function hasOtherKeys(failed: KeySearch["failed"]): boolean {
   return failed.some(({ reading }) => reading.kind === "other");
 }

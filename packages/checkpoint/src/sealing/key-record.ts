@@ -1,5 +1,7 @@
 /**
- * One record of the store's own key, wrapped (encrypted) by a key of the ring:
+ * Encodes and decodes a key record. A signed or encrypted object store has its own key, which it keeps in such records.
+ * Each record holds the key wrapped (encrypted) with one of the keys in the operator's key file, which is called the
+ * ring:
  *
  *     {"fmt":1, "mode":…, "by":"<id of the wrapping key>", "nonce":…, "wrapped":…}
  */
@@ -14,7 +16,7 @@ const recordSchema = z.strictObject({
   mode: z.enum(["signed", "encrypted"]),
   by: z.string(),
   nonce: z.string().regex(/^[0-9a-f]{24}$/),
-  /** 32 bytes and the tag. */
+  /** The 32 bytes of the encrypted key, followed by the authentication tag. */
   wrapped: z.string().regex(/^[0-9a-f]{96}$/),
 });
 
@@ -28,10 +30,17 @@ export interface Opened {
   readonly key: Buffer;
 }
 
-/** `other`: the ring lacks the wrapping key. `refused`: it has a key of that id, which does not fit. `junk`: it is no record. */
+/**
+ * The result of reading a record:
+ *
+ * - `opened`: the store's key was decrypted.
+ * - `other`: the ring lacks the wrapping key.
+ * - `refused`: the ring has a key with that id, but decryption failed.
+ * - `junk`: the bytes are not a key record.
+ */
 export type Reading = Opened | { readonly kind: "other" | "refused"; readonly by: string } | { readonly kind: "junk" };
 
-/** Wraps with the ring's current key. */
+/** Returns a new record of `key`, encrypted with the ring's current key. */
 export function wrapKey(key: Buffer, ring: KeyRing, entropy: Entropy): Uint8Array {
   const current = must(ring.keys[0], "a current key");
   const nonce = Buffer.from(entropy(12));
@@ -58,7 +67,10 @@ export function readRecord(bytes: Uint8Array, ring: KeyRing): Reading {
   }
 }
 
-/** Opens a record with one flipped bit, by trying each: the tag shows the right one. Earlier releases wrote only one record. */
+/**
+ * Opens a record in which one bit has flipped, by flipping each bit in turn until the authentication tag matches. This
+ * can save a store from an earlier release, which wrote only one record.
+ */
 export function mendRecord(bytes: Uint8Array, ring: KeyRing): Opened | undefined {
   if (bytes.length > MENDED_BYTES_MAX) return undefined;
   for (const [at, byte] of bytes.entries()) {
@@ -70,7 +82,10 @@ export function mendRecord(bytes: Uint8Array, ring: KeyRing): Opened | undefined
   return undefined;
 }
 
-/** Also binds the record to the ring's `names`, without which the store's objects cannot be found. */
+/**
+ * Returns the additional authenticated data of a record. It covers the ring's `names`, without which the store's
+ * objects cannot be found.
+ */
 function boundTo(ring: KeyRing, mode: string, by: string): Buffer {
   return Buffer.from(canonicalJson({ by, fmt: 1, mode, names: sha256Hex(ring.names) }));
 }

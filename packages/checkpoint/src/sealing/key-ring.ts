@@ -1,10 +1,12 @@
 /**
- * The key file of a signed or encrypted store. It is never part of the store, a URL or a manifest.
+ * Reads and creates the key file of a signed or encrypted object store. The file's content is called a key ring, and
+ * never appears in the store, a URL or a manifest.
  *
  *     {"fmt": 1, "mode": "encrypted", "names": "<64 hex>", "keys": [{"id": "<8 hex>", "key": "<64 hex>"}, …]}
  *
- * `keys` encrypt the store's own key. The first is current; older ones stay until every reader has the newer file. `names`
- * hides the content hashes in the names of encrypted objects. It never changes, because objects are found by these names.
+ * The `keys` encrypt the store's own key. The first is current, and older ones stay until every reader has the newer
+ * file. `names` is a secret that hides the content hashes in the names of encrypted objects. It never changes, because
+ * objects are found by those names.
  */
 import { AppError, messageOf } from "@patina/base";
 import { decodeText, parseJsonText } from "@patina/system";
@@ -16,7 +18,10 @@ const key = z.string().regex(/^[0-9a-f]{64}$/, "must be 64 hex digits");
 
 const ringSchema = z.strictObject({
   fmt: z.literal(1),
-  /** Signed: records are signed, and data is readable. Encrypted: all objects are encrypted, and their names reveal nothing. */
+  /**
+   * In a signed store, metadata is signed and data stays readable. In an encrypted store, all objects are encrypted,
+   * and their names do not reveal their content.
+   */
   mode: z.enum(["signed", "encrypted"]),
   names: key,
   keys: z
@@ -59,7 +64,10 @@ export function textOfKeyRing(ring: KeyRing): string {
 
 export const KEY_FILE_NAME = /^checkpoint-[0-9a-f]{16}\.json$/;
 
-/** Its name on a host. A rotation replaces the file, and another store's key lies beside it, so an agent never loses the one that it uses. */
+/**
+ * Returns the key file's name on a host. A rotation keeps the name, and so replaces the file. Another store's key gets
+ * a different name, so it cannot overwrite the file that an agent is using.
+ */
 export function keyFileNameOf({ names }: KeyRing): string {
   return `checkpoint-${sha256Hex(`key file ${names}`).slice(0, 16)}.json`;
 }

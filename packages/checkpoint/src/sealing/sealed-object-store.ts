@@ -1,11 +1,13 @@
 /**
- * Signs or encrypts the objects of another store. Without the key, a person with access to the bucket cannot forge a
- * checkpoint, nor read an encrypted one. The rest of the package does not know about the sealing.
+ * Wraps an object store, and seals (signs or encrypts) its objects. Without the key, a person with access to the bucket
+ * can neither forge a checkpoint nor read an encrypted one. The rest of the package is unaware of the sealing.
  *
- * Signed: records (manifests, generations, claims) carry a signature. Data needs none, because it is found by its hash in a
- * manifest. Encrypted: all objects are encrypted, and content is named by an HMAC of its hash.
+ * - In a signed store, metadata records such as manifests carry a signature. Data chunks need none, because a manifest
+ *   names their hashes.
+ * - In an encrypted store, all objects are encrypted, and a chunk is named by an HMAC of its hash.
  *
- * Not prevented: deleting objects, and hiding newer objects behind older ones. Versioning and object lock protect against that.
+ * Sealing cannot stop anyone from deleting objects, or from making an older state appear to be the newest. Bucket
+ * versioning and object lock protect against that.
  */
 import { createHmac } from "node:crypto";
 import { AppError } from "@patina/base";
@@ -40,7 +42,8 @@ export class SealedObjectStore implements ObjectStore {
     if (seal === undefined || stored === undefined || this.#isStoredPlain(key)) return stored;
     const bytes = (await seal.open(key, stored)) ?? (await (await this.#seal.afresh())?.open(key, stored));
     if (bytes !== undefined) return bytes;
-    // Data is found by a hash in a genuine manifest, so a mismatch is damage. A mismatch in a record may be a forgery.
+    // A chunk is requested by a hash from an authentic manifest, so a failure counts as damage. A record may be a
+    // forgery.
     if (CONTENT_NAMED.test(key)) throw damageError(damaged(key, "what this store's key sealed", "other bytes"));
     throw new AppError("checkpoint-forged", `${key} in ${this.url} was not written with this store's key`, {
       hint: "The object was forged, moved or damaged. Find out who can write there, and restore another checkpoint.",
@@ -83,7 +86,7 @@ export class SealedObjectStore implements ObjectStore {
     return this.#seal.keep();
   }
 
-  /** Signed stores leave data unchanged, because its name proves it. */
+  /** A signed store leaves chunks unchanged, because the hashes in the signed manifest already authenticate them. */
   #isStoredPlain(key: string): boolean {
     return this.#seal.ring.mode === "signed" && CONTENT_NAMED.test(key);
   }

@@ -1,19 +1,22 @@
 /**
- * Signs or encrypts the bytes of one object, with keys derived from the store's own. The result is bound to the object's name,
- * so that no object can take the place of another.
+ * Implements the two ways to seal (protect) an object in a checkpoint store: signing and encryption. Both use keys that
+ * are derived from the store's own key. The result is bound to the object's name, so that no object can be substituted
+ * for another.
  *
  *     signed     bytes ‖ "\npatina-signed:" ‖ hex HMAC-SHA-256(name ‖ 0 ‖ bytes)
  *     encrypted  "PTN1" ‖ nonce (12, random) ‖ AES-256-GCM(bytes, AAD = name) ‖ tag (16)
  *
- * Random nonces under one key are safe for 2^32 objects (NIST SP 800-38D §8.3): a delta every 10 s for 1,300 years.
+ * Random nonces under one key are safe for 2^32 objects (NIST SP 800-38D §8.3), which is a delta every 10 s for 1,300
+ * years.
  */
 import { createCipheriv, createDecipheriv, createHmac, hkdfSync, timingSafeEqual } from "node:crypto";
 import { yieldingSlices } from "../yielding-slices.js";
 import type { Entropy } from "./key-ring.js";
 
 export interface Seal {
-  /** The bytes that an object grows by. */
+  /** The number of bytes that sealing adds to an object. */
   readonly overhead: number;
+  /** Returns the signed or encrypted form of an object. */
   close: (name: string, bytes: Uint8Array) => Promise<Uint8Array>;
   /** The original bytes, or undefined if they were not sealed with this key under this name. */
   open: (name: string, stored: Uint8Array) => Promise<Uint8Array | undefined>;
@@ -68,7 +71,9 @@ export function encryption(storeKey: Uint8Array, entropy: Entropy): Seal {
   };
 }
 
-/** Whether the bytes have the form of either seal. This proves nothing, and only chooses an error's words. */
+/**
+ * Whether the bytes appear to be signed or encrypted. Nothing is verified, so use this only to choose an error message.
+ */
 export function looksSealed(stored: Uint8Array): boolean {
   return MAGIC.equals(stored.subarray(0, MAGIC.length)) || Buffer.from(stored).includes(MARK);
 }

@@ -1,9 +1,11 @@
 /**
- * The records of the store's own key: `sealing/<10 digits>.json`. All wrap the same key, and any one opens the store. A copy, a
- * renewal and a rotation each add records under the next numbers, so nothing has to be overwritten or deleted.
+ * Finds, creates and renews the key of a signed or encrypted ("sealed") object store. The key is kept in records named
+ * `sealing/<10 digits>.json`, each of which is encrypted with a key from the operator's key file (the ring). All
+ * records hold the same store key, so any one is enough. Copies, renewals and rotations all add records under new
+ * numbers, so nothing has to be overwritten or deleted.
  *
- * Records are tried from the newest on, so readers with an older key file continue to work until its records are deleted. A wrong
- * key is detected here, before anything is downloaded.
+ * Records are tried from the newest to the oldest, so an older key file keeps working until its records are deleted. A
+ * wrong key file is detected here, before anything is downloaded.
  */
 import { AppError } from "@patina/base";
 import { CONTENT_NAMED } from "../manifest/keys.js";
@@ -15,15 +17,18 @@ import { looksSealed } from "./seals.js";
 export const SEALING = "sealing/";
 const RECORD_NAME = /^sealing\/(\d{10})\.json$/;
 
-/** Intact records of the current key that a store should have. */
+/** How many intact records a store should have for the ring's current key. */
 export const KEY_COPIES = 2;
-/** Older records get successors, well before a bucket's rule of a week can expire them. */
+/** At this age records are renewed, well before a bucket's expiry rule of one week could delete them. */
 const RENEWED_AFTER_MS = 4 * 86_400_000;
-/** The records of five years. */
+/** The most records to read. Renewals produce about this many in five years. */
 const READ_MAX = 1000;
-/** The newest records that are searched for a flipped bit, if none opens. */
+/** If no record opens, this many of the newest are searched for a flipped bit. */
 const MENDED_MAX = 4;
-/** Objects that are read to tell how a store without a usable record is sealed. One alone may be damaged. */
+/**
+ * How many objects are sampled to tell whether a store without a usable record is sealed. A single object might be
+ * damaged.
+ */
 const SAMPLES_MAX = 8;
 
 /** The store's key, with the name and the bytes of the record that it was found in. */
@@ -46,7 +51,10 @@ export interface KeySearch {
   readonly failed: readonly ReadRecord[];
 }
 
-/** Throws `sealing-mismatch` for a key file of the other mode. */
+/**
+ * Looks for a record that the ring can decrypt. Throws `sealing-mismatch` if the store and the key file have different
+ * modes.
+ */
 export async function searchStoreKey(store: ObjectStore, ring: KeyRing): Promise<KeySearch> {
   const failed: ReadRecord[] = [];
   const foundIn = ({ object, bytes }: ReadRecord, { mode, key }: Opened): KeySearch => {
@@ -64,7 +72,10 @@ export async function searchStoreKey(store: ObjectStore, ring: KeyRing): Promise
   return { found: undefined, failed };
 }
 
-/** Undefined for an empty store that was never sealed. Throws if no record opens, and says why. */
+/**
+ * Returns the store's key, or undefined if the store is empty and has no key yet. Throws with the reason if no record
+ * opens.
+ */
 export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<StoreKey | undefined> {
   const { found, failed } = await searchStoreKey(store, ring);
   if (found !== undefined) return found;
@@ -81,7 +92,7 @@ export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<S
   });
 }
 
-/** Some of the listed objects that a seal covers in either mode. */
+/** Reads a few of the listed objects. It skips data chunks, because a signed store leaves those unchanged. */
 export async function samplesOf(
   store: ObjectStore,
   listed: readonly StoredObject[],
@@ -99,12 +110,15 @@ export async function makeStoreKey(store: ObjectStore, ring: KeyRing, entropy: E
   return (await findStoreKey(store, ring)) ?? recordStoreKey(store, ring, entropy, Buffer.from(entropy(32)), []);
 }
 
-/** Whether writing this object may create the store's key. Of two such writes at once, only one may succeed. */
+/** Whether writing this object may create the store's key. If two processes write it at once, only one may succeed. */
 export function isFirstKeyRecord(object: string): boolean {
   return object === recordName(1);
 }
 
-/** For a store in which no record opens. Returns the key of another process if that was faster. */
+/**
+ * Writes records of `key` to a store in which no record opens. If another process was faster, it returns that process's
+ * key instead.
+ */
 export async function recordStoreKey(
   store: ObjectStore,
   ring: KeyRing,
@@ -120,34 +134,41 @@ export async function recordStoreKey(
   throw new AppError("object-store", `${store.url} does not list ${recordName(after + 1)}, which was just written`);
 }
 
-/** The newest records of a ring's current key. */
+/** The state of the newest records for a ring's current key. */
 export interface KeyCopies {
-  /** When the intact ones were written. At most `KEY_COPIES`. */
+  /** When each intact record was written. The list has at most `KEY_COPIES` entries. */
   readonly intactAtMs: readonly number[];
-  /** Damaged records that are newer than those. */
+  /** The names of damaged records that were found before enough intact ones. */
   readonly damaged: readonly string[];
+  /** The highest record number, or 0 if there are no records. */
   readonly newest: number;
 }
 
-/** Only reads. */
+/** Inspects the key records without changing anything. */
 export async function keyCopiesIn(store: ObjectStore, ring: KeyRing): Promise<KeyCopies> {
   const listed = await listRecords(store);
   const [intactAtMs, damaged]: [number[], string[]] = [[], []];
   for await (const { object, modifiedAtMs, reading } of readRecords(store, listed, ring)) {
     if (reading.kind === "junk" || reading.kind === "refused") damaged.push(object);
-    if (isCurrent(reading, ring) && intactAtMs.push(modifiedAtMs) === KEY_COPIES) break;
+    if (!isCurrent(reading, ring)) continue;
+    intactAtMs.push(modifiedAtMs);
+    if (intactAtMs.length === KEY_COPIES) break;
   }
   return { intactAtMs, damaged, newest: numberOf(listed[0]?.key) };
 }
 
+/** What `keepKeyCopies` wrote and found. */
 export interface KeptKey {
   readonly written: readonly string[];
   readonly damaged: readonly string[];
-  /** Records were damaged or missing, and not just old. */
+  /** True if new records were needed because of damage or loss, rather than as a routine renewal. */
   readonly isRepair: boolean;
 }
 
-/** Gives the ring's current key enough young records. Call it only while a record opens with the ring, or a retired key would return. */
+/**
+ * Makes sure that the ring's current key has enough recent records. Call it only if the ring still opens a record.
+ * Otherwise an agent with an old key file would make a retired key valid again.
+ */
 export async function keepKeyCopies(
   store: ObjectStore,
   ring: KeyRing,
@@ -160,7 +181,7 @@ export async function keepKeyCopies(
   const written = await addRecords(store, newest, young < KEY_COPIES ? KEY_COPIES : 0, () =>
     wrapKey(key, ring, entropy),
   );
-  // Copies are written together, so one that is young alone has lost the other.
+  // Records are written in pairs, so a single recent record means that its twin is lost.
   const isShort = intactAtMs.length < KEY_COPIES || young > 0;
   return { written, damaged, isRepair: written.length > 0 && (damaged.length > 0 || isShort) };
 }
@@ -179,7 +200,10 @@ export async function isRotated(store: ObjectStore, ring: KeyRing): Promise<bool
   return newest === 0 || intactAtMs.length > 0;
 }
 
-/** Deletes the records that the ring's current key does not open, so that older keys stop working. Without one that it opens, none. */
+/**
+ * Deletes the records that the ring's current key does not open, so that older keys stop working. If the current key
+ * opens no record, it deletes nothing, because the store's key would be lost.
+ */
 export async function retireOldKeys(store: ObjectStore, ring: KeyRing): Promise<void> {
   const [current, old]: [string[], string[]] = [[], []];
   for await (const { object, reading } of readRecords(store, await listRecords(store), ring, Infinity))
@@ -195,7 +219,7 @@ function isCurrent(reading: Reading, ring: KeyRing): boolean {
   return reading.kind === "opened" && reading.by === ring.keys[0]?.id;
 }
 
-/** A taken number means that another process does the same, so this one leaves the rest to it. */
+/** Writes up to `count` records. If a number is taken, another process is doing the same work, so this one stops. */
 async function addRecords(store: ObjectStore, after: number, count: number, make: () => Uint8Array): Promise<string[]> {
   const written: string[] = [];
   while (written.length < count) {
@@ -206,7 +230,7 @@ async function addRecords(store: ObjectStore, after: number, count: number, make
   return written;
 }
 
-/** Newest first. */
+/** Lists the key records, newest first. */
 async function listRecords(store: ObjectStore): Promise<StoredObject[]> {
   return (await store.list(SEALING)).filter(({ key }) => RECORD_NAME.test(key)).reverse();
 }
@@ -219,7 +243,7 @@ async function* readRecords(
 ): AsyncGenerator<ReadRecord> {
   for (const { key: object, modifiedAtMs } of listed.slice(0, most)) {
     const bytes = await store.get(object);
-    // A missing one has just been retired.
+    // A listed record can be missing if a rotation has just deleted it.
     if (bytes !== undefined) yield { object, modifiedAtMs, bytes, reading: readRecord(bytes, ring) };
   }
 }
@@ -227,7 +251,7 @@ async function* readRecords(
 const RECORD_LOST =
   "An agent that has run since before the loss writes the record again: do not restart it. Otherwise bring back an earlier version of the object. The key file alone does not open the store.";
 
-/** Why none of these records opens. */
+/** Returns the error that explains why none of the records opens. */
 export function unopened(store: ObjectStore, failed: KeySearch["failed"], ring: KeyRing): AppError {
   const idsOf = (kind: "other" | "refused"): string[] => [
     ...new Set(failed.flatMap(({ reading }) => (reading.kind === kind ? reading.by : []))),
@@ -267,7 +291,7 @@ function recordName(number: number): string {
   return `${SEALING}${String(number).padStart(10, "0")}.json`;
 }
 
-/** 0 for no record. */
+/** Returns the number in a record's name, or 0 if there is no record. */
 function numberOf(name = ""): number {
   return Number(RECORD_NAME.exec(name)?.[1] ?? 0);
 }

@@ -1,6 +1,7 @@
 /**
- * A store that is used without a key. If it needs one, all operations fail with a clear error instead of returning sealed
- * bytes.
+ * Wraps an object store that is used without a key file. Before the first access, it checks that the store is not
+ * sealed (signed or encrypted). If it is, operations fail with an error that asks for the key, instead of returning
+ * bytes that would look like damage.
  */
 import { AppError } from "@patina/base";
 import type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
@@ -44,7 +45,9 @@ export class UnsealedObjectStore implements ObjectStore {
     return this.#inner.contentName(sha256);
   }
 
-  /** There is no key to keep, but the store may have got one. */
+  /**
+   * There are no key records to maintain, so this only checks that the store has not been given a key in the meantime.
+   */
   async keepKey(): Promise<undefined> {
     await this.#check();
     return undefined;

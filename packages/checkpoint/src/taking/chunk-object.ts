@@ -1,6 +1,7 @@
 /**
- * Reads the objects that hold a chunk. Several objects may have the same content, and any intact one will do: a checkpoint
- * whose own object is damaged can be restored from the copy that a later checkpoint has written.
+ * Reads and verifies one chunk (a piece of a checkpoint's data) from the object store. Several objects may hold the
+ * same chunk, because each day's uploads write their own copy. If the object that a manifest names is damaged, any
+ * intact copy is used instead, such as one from a later checkpoint.
  */
 import { damaged, type Finding, findingOf, missing } from "../manifest/damage.js";
 import { STORED_BYTES_MAX } from "../limits.js";
@@ -10,13 +11,13 @@ import type { ObjectStore } from "../object-store.js";
 import { decodeChunk, type Unpack } from "./chunking.js";
 
 export interface ChunkRead {
-  /** Undefined if none of its objects is intact. */
+  /** The uncompressed content, or undefined if no copy is intact. */
   readonly plain?: Uint8Array;
-  /** The problem with the object that the manifest names. */
+  /** The problem with the object that the manifest names. It is set even if another copy supplied the content. */
   readonly finding?: Finding;
 }
 
-/** Throws only errors other than damage, such as an unreachable store. */
+/** Reports damage in its result. Other errors, such as an unreachable store, are thrown. */
 export async function readChunk(
   objects: ObjectStore,
   cluster: string,
@@ -81,7 +82,7 @@ async function readObject(
   return stored instanceof Uint8Array ? decodeChunk(key, chunk, stored, unpack) : stored;
 }
 
-/** The stored bytes, or the problem that the store or the sealing reports. */
+/** Returns the stored bytes, or a finding if the object is missing, corrupt or fails authentication. */
 async function bytesOf(objects: ObjectStore, key: string, chunk: ChunkDescription): Promise<Uint8Array | Finding> {
   try {
     return (await objects.get(key)) ?? missing(key, `${chunk.stored} bytes`);

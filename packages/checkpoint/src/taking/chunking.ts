@@ -1,8 +1,9 @@
 /**
- * Splits a file into chunks and compresses them. A chunk is named by its uncompressed content, so unchanged data is not
- * uploaded again, whatever the compression.
+ * Splits a checkpoint's file into compressed chunks for the upload, and decodes chunks after a download. A chunk is
+ * identified by the hash of its uncompressed content, so unchanged data is recognised however it was compressed.
  *
- * Brotli is built into every supported Node. At quality 1 it compresses like gzip -1, twice as fast.
+ * The compression is Brotli, which every supported Node has built in. At quality 1 it compresses as well as gzip -1,
+ * and is twice as fast.
  */
 import { createHash, type Hash } from "node:crypto";
 import { type FileHandle, open } from "node:fs/promises";
@@ -35,7 +36,7 @@ export interface PackedChunk {
 
 /** Reads a file's chunks in order, with few of them in memory at a time. */
 export interface ChunkReader extends AsyncIterable<Chunk> {
-  /** Of everything that was read. */
+  /** Returns the hash of the whole file. Call it once, after the last chunk. */
   readonly sha256: () => string;
 }
 
@@ -75,7 +76,7 @@ export type Pack = (plain: Uint8Array) => Promise<PackedChunk>;
 
 const packInPool: Pack = async (plain) => smaller(plain, await compress(plain, optionsFor(plain)));
 
-/** Compresses in the calling thread, for threads with a low priority: the threads of Node's pool would not have it. */
+/** Compresses synchronously. Low-priority threads use this, because Node's thread pool would run at normal priority. */
 export const packInCallingThread: Pack = async (plain) => smaller(plain, brotliCompressSync(plain, optionsFor(plain)));
 
 function optionsFor(plain: Uint8Array): BrotliOptions {

@@ -1,7 +1,7 @@
 /**
- * Takes a checkpoint of an image or a delta: uploads the chunks, publishes the manifest last and create-only, and reads it
- * back. The checkpoint is invisible until then, so an interrupted one never looks complete, and two members may take one at the
- * same time.
+ * Stores a file, which is a database image or a delta, as a checkpoint. It uploads the file in chunks, then writes the
+ * manifest that describes the checkpoint, and reads the manifest back. The checkpoint is invisible until its manifest
+ * exists. An interrupted upload therefore never looks complete, and two members can safely upload at the same time.
  */
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { UPLOAD_MS_MAX } from "../gc/gc-timing.js";
@@ -23,13 +23,13 @@ export interface TakeCheckpoint {
   readonly objects: ObjectStore;
   readonly cluster: string;
   /**
-   * The content. For a base a finished, self-contained SQLite file without node state, which no process writes to; for the
-   * other levels a delta since the parent's holdings.
+   * The file to upload. For a base, it is a self-contained SQLite file without the node's own state, which no process
+   * may be writing to. For the other levels, it holds the changes since the parent checkpoint.
    */
   readonly path: string;
   readonly facts: CheckpointFacts;
   readonly limits?: Partial<CheckpointLimits>;
-  /** Uses Node's thread pool if left out. */
+  /** The compression function. The default runs in Node's thread pool. */
   readonly pack?: Pack;
   readonly onProgress?: OnProgress;
 }
@@ -66,8 +66,8 @@ async function withdraw(objects: ObjectStore, key: string, why: AppError): Promi
 }
 
 /**
- * Existing objects that the upload reused may have been marked since it began, and may soon be deleted. A late checkpoint
- * therefore has to be taken again.
+ * Throws if the upload has taken too long. Pruning may by now have put its chunks on a trash list, and could delete
+ * them without seeing this manifest (see `gc-timing.ts`).
  */
 async function refuseLate(objects: ObjectStore, beganMs: number): Promise<void> {
   const tookMs = (await objects.now()) - beganMs;
@@ -77,7 +77,10 @@ async function refuseLate(objects: ObjectStore, beganMs: number): Promise<void> 
   });
 }
 
-/** A store that is emptied during a long upload keeps only the later chunks. */
+/**
+ * Checks that the first chunk still exists. If the store was emptied during a long upload, it has only the later
+ * chunks.
+ */
 async function refuseEmptied(objects: ObjectStore, cluster: string, { chunks }: ContentDescription): Promise<void> {
   const [first, second] = chunks;
   if (first === undefined || second === undefined) return;
@@ -89,7 +92,10 @@ async function refuseEmptied(objects: ObjectStore, cluster: string, { chunks }: 
   });
 }
 
-/** If the same bytes already exist, only the acknowledgement was lost. */
+/**
+ * Writes the manifest and reads it back. An existing identical object is fine, since it comes from an attempt whose
+ * response was lost.
+ */
 async function publish(objects: ObjectStore, key: string, bytes: Uint8Array): Promise<void> {
   await objects.putIfAbsent(key, bytes);
   const stored = await objects.get(key);

@@ -1,7 +1,9 @@
 /**
- * Uploads an image or a delta in chunks, and returns its description. An object's name has its content and the day on which the upload
- * began, so checkpoints share objects only within a day. No checkpoint then depends on an object that a bucket's expiry rule is about
- * to delete, or that garbage collection has marked: both take only older ones.
+ * Uploads a checkpoint's file in chunks, and returns the description of the content for the manifest.
+ *
+ * A chunk's name consists of its content hash and a copy number that includes the day of the upload, so checkpoints
+ * share chunks only within one day. A new checkpoint therefore never depends on an old object that pruning, or a
+ * bucket's expiry rule, is about to delete.
  */
 import { stat } from "node:fs/promises";
 import { AppError } from "@patina/base";
@@ -19,19 +21,24 @@ export interface Upload {
   readonly objects: ObjectStore;
   readonly cluster: string;
   readonly path: string;
-  /** By the store's clock. */
+  /** When the upload began, by the store's clock. */
   readonly beganMs: number;
   readonly limits: CheckpointLimits;
   readonly pack?: Pack | undefined;
   readonly onProgress: OnProgress;
 }
 
-/** Objects of one content and day. A further one is written only if all before it are damaged. */
+/**
+ * The copy numbers that each day has for one chunk. The next number is used only if all earlier copies are unusable.
+ */
 const COPIES_A_DAY = 100;
-/** Asking whether an object exists costs as much as sending one of this size. */
+/**
+ * Chunks up to this size are sent without checking whether they exist, because the check would cost as much as the
+ * upload.
+ */
 const SENT_UNASKED_BYTES_MAX = 256 << 10;
 
-/** Continues an interrupted upload of the same day, since existing chunks are reused. */
+/** Existing chunks are reused, so this call resumes an upload that was interrupted on the same day. */
 export async function uploadContent(upload: Upload): Promise<ContentDescription> {
   const { path, limits, pack, onProgress } = upload;
   const total = (await stat(path)).size;
@@ -51,7 +58,10 @@ export async function uploadContent(upload: Upload): Promise<ContentDescription>
   return { bytes: total, sha256: reader.sha256(), chunks };
 }
 
-/** Writes the chunk, or finds an intact object of it. An existing object is read, since its size does not show a flipped bit. */
+/**
+ * Writes the chunk, or reuses an intact copy. An existing object is read in full, because its size would not reveal a
+ * flipped bit.
+ */
 async function putChunk(
   { objects, cluster, beganMs }: Upload,
   { id, bytes }: Chunk,

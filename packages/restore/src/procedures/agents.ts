@@ -1,4 +1,9 @@
-/** Asks the agents of a cluster before a restore, and moves them to the new generation afterwards. */
+/**
+ * The parts of an operator's restore that talk to the cluster's agents. Beforehand, they find the running agents, and
+ * check that the object store and the cluster's state suit the request. The restore then starts a new generation (the
+ * numbered period between two restores) in the store. Afterwards, `switchAgentsToGeneration` prompts each agent to
+ * restart from it, and waits until they are ready.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf } from "@patina/base";
@@ -20,26 +25,27 @@ import { quarantineOf, refuseLocalData } from "./local-agents.js";
 import type { RestoreCluster, RestoredAgent, RestorePlan } from "./request.js";
 import { answersRouters } from "./routers.js";
 
+/** An agent that has responded. Its digests let the restore read only one of several agents that have the same data. */
 export interface AskedAgent extends FleetAgent {
   readonly node: string;
   readonly generation: number;
-  /** Equal at agents with the same tokens, drains and events. */
+  /** A digest of the records that survive a restore: tokens, drains and events. */
   readonly lastingDigest: string;
-  /** The same for tokens, revocations and drains alone. */
+  /** A digest of only the tokens, revocations and drains. */
   readonly ordersDigest: string;
-  /** The same for the applied schema and all tables outside the global index. */
+  /** A digest of the applied schema and the user's tables, which excludes the global index. */
   readonly ownDigest: string;
 }
 
 const ANSWER_WITHIN_MS = 5000;
-/** The agent asks the store meanwhile. */
+/** A generation check gets more time, because the agent has to query the object store. */
 const CHECK_WITHIN_MS = 30_000;
-/** An agent gets this long to restart, and further time to fetch the checkpoint at the slowest rate. */
+/** An agent gets this long to restart, plus the time to download the checkpoint at `BYTES_PER_MS_MIN`. */
 const BEGUN_WITHIN_MS = 300_000;
 const BYTES_PER_MS_MIN = 1000;
 const POLL_MS = 250;
 
-/** The agents that run. Throws if one refuses the caller. */
+/** Returns the cluster's running agents. Throws if an agent rejects the operator's credential. */
 export async function askAgents(fleet: Fleet, cluster: string): Promise<AskedAgent[]> {
   const asked = await mapLimited(agentsOfCluster(fleet, cluster), async (agent) => ask(agent, cluster));
   return asked.filter((agent) => agent !== undefined);
@@ -72,7 +78,10 @@ function isOwn(table: string): boolean {
   return table === SCHEMAS_TABLE_NAME || !(table.startsWith("_patina_") || INDEX_TABLES.includes(table));
 }
 
-/** The nodes that run. Through a tunnel, only the agent behind it can tell that of the others. */
+/**
+ * The ids of the running nodes. If the command reaches the cluster through a tunnel, it has to ask the agent at the
+ * tunnel's end about the others.
+ */
 export async function runningNodes(running: readonly AskedAgent[]): Promise<Set<string>> {
   const entrance = running.find(({ through }) => through !== undefined);
   const seen =
@@ -81,7 +90,10 @@ export async function runningNodes(running: readonly AskedAgent[]): Promise<Set<
   return new Set([...running.map(({ node }) => node), ...alive]);
 }
 
-/** The agent reads the generation in its store, and restarts if that is not its own. */
+/**
+ * Makes the agent read the newest generation in its store, and returns that number. The agent restarts if it is in an
+ * older generation.
+ */
 async function checkGeneration({ api }: FleetAgent): Promise<number> {
   const client = new PatinaClient(api, { timeoutMs: CHECK_WITHIN_MS });
   return (await client.call(API.checkGeneration)).generation ?? 0;
@@ -97,7 +109,8 @@ export async function refuseForeignStore(
   const standing = await (isDryRun === true ? standingOf : claimStore)(objects, cluster, shown);
   if (standing === "own") return;
   if (claimant.authorities.length > 0 || standing === "unproven") throw foreignStore(objects, cluster);
-  // An operator with only a token has no authority to show. An agent has, but an outdated one restarts when it is asked.
+  // An operator who has only a token has no CA with which to prove ownership, so let an agent check the store. An agent
+  // in an old generation restarts when it is asked, so a dry run must not ask such an agent.
   const present = await newestGeneration(objects, cluster);
   const witness = running.find(({ generation }) => isDryRun !== true || generation >= present);
   if (witness !== undefined) await checkGeneration(witness);
@@ -139,8 +152,8 @@ export function namesOf(agents: readonly FleetAgent[]): string {
 }
 
 /**
- * Tells every agent that answers, also one that appears meanwhile, and waits until they are ready in the new generation. `launched`: the URLs
- * of agents that are starting. Throws `agent-unreachable` if time runs out.
+ * Tells every reachable agent about the new generation, including any that appears meanwhile, and waits until they are
+ * ready in it. `launched` has the URLs of agents that have just been started. Throws `agent-unreachable` on a timeout.
  */
 export async function tellAgents(
   restore: RestoreCluster,
@@ -149,7 +162,8 @@ export async function tellAgents(
 ): Promise<RestoredAgent[]> {
   const { fleet, cluster, say } = restore;
   const listed = agentsOfCluster(fleet, cluster);
-  // While agents restart, the others may not list them.
+  // Include the agents that were running when the plan was made, because their peers may not list them while they
+  // restart.
   const unlisted = plan.running.filter((api) => listed.every((agent) => agent.api !== api));
   const agents: FleetAgent[] = [...listed, ...unlisted.map((api) => ({ name: new URL(api).host, api }))];
   const awaited = new Set([...plan.running, ...launched]);
@@ -183,7 +197,9 @@ export async function tellAgents(
 const READY = "is ready";
 const RESTARTING = "restarts, and fetches the checkpoint";
 
-/** Takes the agent's next step, and returns its state in words; undefined if it does not answer. */
+/**
+ * Prompts the agent to switch if it has not yet, and describes its progress. Returns undefined if it does not respond.
+ */
 async function advance(agent: FleetAgent, { cluster, generation }: RestorePlan): Promise<string | undefined> {
   try {
     const asked = await ask(agent, cluster);

@@ -1,21 +1,29 @@
-/** Lets a command try checkpoints out without a trace: in their store, and on its own disk. */
+/**
+ * Helpers that let a command restore a checkpoint for inspection, for example in a dry run or an export, without
+ * leaving anything behind. One makes the object store read-only, and the other chooses the temporary directories on the
+ * workstation.
+ */
 import { existsSync, readdirSync, readlinkSync, rmSync, statSync } from "node:fs";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { foreignStore, guardWrites, type ObjectStore } from "@patina/checkpoint";
 
-/** For a store that may be another fleet's. Not even a pin is written. */
+/**
+ * Wraps a store so that every write fails, because it may belong to another fleet. That includes the pin that normally
+ * protects a checkpoint from pruning during a restore.
+ */
 export function readOnly(objects: ObjectStore, cluster: string): ObjectStore {
   return guardWrites(objects, async () => Promise.reject(foreignStore(objects, cluster)));
 }
 
 /**
- * Test restores of this process go to directories that begin with this path. `TMPDIR` selects another disk. Deletes what killed commands
- * have left there, which may be whole databases.
+ * Returns the path prefix for this process's temporary restore directories; set `TMPDIR` to use another disk. It also
+ * deletes the directories of killed commands, which may contain whole databases.
  */
 export function testRestorePrefix(): string {
   if (!existsSync("/proc/self/ns/pid")) return join(tmpdir(), "patina-restore-");
-  // A process id means nothing to another host or container that shares the directory.
+  // The name includes the host and the PID namespace, because a process id means nothing to another host or container
+  // that shares the directory.
   const start = `patina-restore-${hostname()}-${readlinkSync("/proc/self/ns/pid").replaceAll(/\D/g, "")}-`;
   for (const name of readdirSync(tmpdir()).filter((each) => each.startsWith(start))) {
     const path = join(tmpdir(), name);

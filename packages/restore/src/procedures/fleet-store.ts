@@ -1,4 +1,8 @@
-/** Finds a fleet's present store for a command, and opens it with the guards that the command's work needs. */
+/**
+ * Finds and opens the object store that holds a cluster's checkpoints, for an operator's command. While a cluster is
+ * down, the command may know only a remembered URL, and the fleet may have moved to another store since. Before a
+ * command changes anything in the store, this file also checks that the store belongs to this fleet.
+ */
 import { AppError } from "@patina/base";
 import { arrivalAt, markOf, type ObjectStore, openObjectStore } from "@patina/checkpoint";
 import { type Fleet, isSameStore } from "@patina/operator";
@@ -8,16 +12,22 @@ import { readOnly } from "./checkpoint-store.js";
 import type { RestoreCluster } from "./request.js";
 import { refuseOtherStore } from "./same-store.js";
 
-/** A command that changes which checkpoints there are. Reading needs no proof that the store is the fleet's. */
+/**
+ * Describes a command that adds or deletes checkpoints. A command that only reads need not prove that the store belongs
+ * to the fleet.
+ */
 interface Change extends Pick<RestoreCluster, "claimant" | "isDryRun"> {
-  /** Agents have to follow a restore, so they must use this store. A pruner may have no right to record a claim. */
+  /**
+   * A restore also checks that the agents use this store, or they would never see it. Pruning checks ownership without
+   * recording it, because it may lack the permission to write.
+   */
   readonly work: "restore" | "prune";
   readonly running: readonly AskedAgent[];
 }
 
 /**
- * Throws `config-invalid` if the fleet has no store, and for a change `store-foreign` or `store-differs`. The first request to a former
- * store throws `object-store-moved`.
+ * Opens the cluster's store. Throws `config-invalid` if the fleet has none, and with `change` also `store-foreign` or
+ * `store-differs`. If the fleet has moved away from the store, the first request throws `object-store-moved`.
  */
 export async function openFleetStore(
   fleet: Fleet,
@@ -34,12 +44,18 @@ export async function openFleetStore(
   return objects;
 }
 
-/** The URL that the fleet names for a cluster. It may be a remembered one, which `locateFleetStore` checks. */
+/**
+ * The store URL that the fleet's description gives for a cluster. It may be remembered from an earlier command, which
+ * `locateFleetStore` checks.
+ */
 export function namedStore(fleet: Fleet, cluster: string): string | undefined {
   return fleet.checkpoints_by_cluster?.[cluster] ?? fleet.checkpoints;
 }
 
-/** Makes requests only for a cluster that is down, while the rest of the fleet names another store than was remembered. */
+/**
+ * Finds the cluster's current store. It makes requests only if the cluster is down, and the rest of the fleet uses a
+ * different store from the remembered one.
+ */
 export async function locateFleetStore(
   fleet: Fleet,
   cluster: string,
@@ -54,15 +70,17 @@ export async function locateFleetStore(
   const open = (url: string): ObjectStore => openObjectStore(url, { s3Limits: S3_LIMITS[patience] });
   for (const other of fleet.successors?.[cluster] ?? []) {
     if (other.store === store) continue;
-    // The same store with other parameters: the remembered ones are out of date.
+    // If it is the same store with different parameters, the remembered parameters are out of date.
     if (isSameStore(other.store, store) || (await hasReplaced(open(other.store), open(store)))) return other;
   }
   return { store, keyFile: fleet.checkpoint_key_file };
 }
 
 /**
- * A cluster may have a store of its own, so another URL alone proves nothing. The records of a move only confirm a store that the fleet
- * names. Either store may be gone, or its record expired: a store that cannot be read confirms nothing, and the command reports the named one.
+ * Whether the records of a store move show that `next` has replaced `former`. A different URL alone proves nothing,
+ * because a cluster may have its own store. The records are only used to confirm a store that the fleet already names,
+ * and are never followed. Either store may be gone, or its record may have expired; without a confirmation, the command
+ * stays with the remembered store.
  */
 async function hasReplaced(next: ObjectStore, former: ObjectStore): Promise<boolean> {
   const arrival = await arrivalAt(next).catch(() => undefined);

@@ -1,4 +1,8 @@
-/** Builds the global index from what the regions say now. An index that started empty would hide running apps until they publish again. */
+/**
+ * Builds the rows of a new global index (which regions run each app) by asking every region for its current apps. It is
+ * used when an operator restores the global tier with `--from regions`. An index that started empty would hide running
+ * apps until their regions had published them again.
+ */
 import { appNameProblem, messageOf, type RowWrite } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOf, findRegionAgent, findRouter, type Fleet, mapLimited } from "@patina/operator";
@@ -7,12 +11,14 @@ import type { RestoreCluster } from "./request.js";
 import { type KnownRegion, regionsAt } from "./routers.js";
 
 const LIST_WITHIN_MS = 120_000;
-/** Enough for a router until the region's next heartbeat. */
+/** The most agent URLs that are recorded for a region. They only have to last until its next heartbeat. */
 const APIS_MAX = 8;
-/** Whatever a region publishes itself is later than this stamp. */
+/** The timestamp of all generated rows. It is so low that anything the region publishes itself wins. */
 const EARLIEST = 1n;
 
-/** A region that does not answer stays listed without apps, and publishes them when it returns. */
+/**
+ * Returns the rows of all regions. An unreachable region stays listed without apps, and publishes them when it returns.
+ */
 export async function freshIndex({ fleet, say }: RestoreCluster, wallMs: number): Promise<RowWrite[]> {
   const known = await regionsAt(await findRouter(fleet));
   const rows = await mapLimited(Object.keys(fleet.regions), async (region) =>
@@ -25,7 +31,10 @@ export async function freshIndex({ fleet, say }: RestoreCluster, wallMs: number)
   return rows.flat();
 }
 
-/** Commands find a region through this row. The old index may be wrong, so its generation is not kept: too high a one would lock the region out. */
+/**
+ * A heartbeat row for an unreachable region, which commands need in order to find it. The generation from the old index
+ * is not kept: if it were wrongly high, routers would reject the region's publications.
+ */
 function silentRegion(fleet: Fleet, { region, heartbeatMs }: KnownRegion, wallMs: number): RowWrite {
   return beatOf(fleet, region, { generation: 1, apps: 0 }, Math.min(heartbeatMs, wallMs));
 }

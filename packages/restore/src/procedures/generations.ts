@@ -1,4 +1,8 @@
-/** Opens the next generation of a cluster, and finds one that an interrupted command has opened. */
+/**
+ * Chooses and opens a cluster's next generation, the numbered period that each restore begins. Opening a generation
+ * means writing its record to the object store, and this single write commits the restore. The record also contains the
+ * request and the plan, so that a second run of an interrupted command can resume instead of restoring again.
+ */
 import { messageOf } from "@patina/base";
 import {
   finishedKey,
@@ -17,14 +21,23 @@ import type { AskedAgent } from "./agents.js";
 import { planSchema, type RestoreCluster, type RestorePlan } from "./request.js";
 import { type KnownRegion, regionsAt } from "./routers.js";
 
-/** By then the agents have followed on their own, and the same command means another restore. */
+/**
+ * How long an interrupted restore can be resumed. By then the agents have switched on their own, so the same command
+ * means a new restore.
+ */
 const RESUMED_WITHIN_MS = 3_600_000;
-/** Three times the pause between the checkpoints of an idle region. */
+/**
+ * A running region should have a checkpoint this recent. It is three times the interval at which an idle region takes
+ * them.
+ */
 const CHECKPOINTED_WITHIN_MS = 15 * 60_000;
 
 const resumeSchema = z.object({ request: z.string(), plan: planSchema });
 
-/** Above every generation that is in use. Chosen before the long work, so that of two operators at once only one can open it. */
+/**
+ * Returns a number above every generation in use. It is chosen before the slow work, so that two simultaneous restores
+ * pick the same number, and only one can succeed.
+ */
 export async function nextGeneration(
   restore: RestoreCluster,
   objects: ObjectStore,
@@ -34,7 +47,10 @@ export async function nextGeneration(
   return Math.max(1, ...known, ...running.map(({ generation }) => generation)) + 1;
 }
 
-/** The global tier refuses lower generations than it knows, and an object store that was emptied no longer knows how high they were. */
+/**
+ * The region's generation according to the routers. They reject any lower generation, and an emptied object store no
+ * longer shows how high it was.
+ */
 async function publishedGeneration(restore: RestoreCluster, objects: ObjectStore): Promise<number> {
   const published = await publishedRegion(restore);
   if (published !== undefined && restore.source === undefined) await warnOfOldStore(restore, objects, published);
@@ -51,7 +67,11 @@ async function publishedRegion({ fleet, cluster, say }: RestoreCluster): Promise
   }
 }
 
-/** A store that was left by hand has no mark. It is no refusal, since a region may take checkpoints only on request. */
+/**
+ * Warns if the store has no checkpoint from shortly before the region's last heartbeat. The agents may have been
+ * pointed at another store by hand, which leaves no move record. This is not an error, because a region may take
+ * checkpoints only on request.
+ */
 async function warnOfOldStore(
   { cluster, from, say }: RestoreCluster,
   objects: ObjectStore,
@@ -64,7 +84,10 @@ async function warnOfOldStore(
   );
 }
 
-/** Throws `checkpoint-conflict` if another operator was first. */
+/**
+ * Commits the restore. `opening` is the generation's initial checkpoint. Throws `checkpoint-conflict` if another
+ * operator was first.
+ */
 export async function openNextGeneration(
   restore: RestoreCluster,
   objects: ObjectStore,
@@ -86,7 +109,10 @@ export async function openNextGeneration(
   });
 }
 
-/** Opening a further generation for the same request would discard what was written since the first. */
+/**
+ * Returns the plan of an unfinished run of the same request, if there is one. Opening another generation instead would
+ * discard everything written since that run.
+ */
 export async function interruptedPlan(restore: RestoreCluster, objects: ObjectStore): Promise<RestorePlan | undefined> {
   try {
     const opened = await latestGeneration(objects, restore.cluster);
@@ -95,7 +121,7 @@ export async function interruptedPlan(restore: RestoreCluster, objects: ObjectSt
     if (begun?.request !== requestOf(restore)) return undefined;
     return (await objects.head(finishedKey(restore.cluster, opened.generation))) === undefined ? begun.plan : undefined;
   } catch (thrown) {
-    // The next generation is the cure for a damaged record.
+    // A damaged record cannot be resumed, but a new generation will supersede it.
     if (thrown instanceof SyntaxError || isUnreadable(thrown)) return undefined;
     throw thrown;
   }

@@ -1,4 +1,9 @@
-/** The part of a restore for agents whose data directories are on this host, according to the fleet file. */
+/**
+ * The steps of a restore for agents whose data directories are on the operator's own host, as in the sample fleet. The
+ * fleet file gives their directories, and may give the URL of a supervisor (`control`) that can start them. Before the
+ * restore, these steps check that no data would be replaced by accident. Afterwards, they start the agents or restore
+ * their directories.
+ */
 import { existsSync, readdirSync } from "node:fs";
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
@@ -10,7 +15,10 @@ import type { RestoreCluster, RestorePlan } from "./request.js";
 
 const CONTROL_WITHIN_MS = 3000;
 
-/** `running`: the URLs of the agents that answer. Throws `data-dir-not-empty` and `data-dir-in-use`. */
+/**
+ * Checks the directories of stopped agents, and throws `data-dir-not-empty` or `data-dir-in-use`. `running` has the
+ * URLs of the agents that respond.
+ */
 export function refuseLocalData({ fleet, cluster, mode }: RestoreCluster, running: ReadonlySet<string>): void {
   for (const { api, node_dir: dir } of agentsOfCluster(fleet, cluster)) {
     if (dir === undefined || !existsSync(dir) || running.has(api)) continue;
@@ -23,7 +31,10 @@ export function refuseLocalData({ fleet, cluster, mode }: RestoreCluster, runnin
   }
 }
 
-/** Starts the stopped agents of a local fleet, and returns their URLs. Without its supervisor, restores their directories as a start would. */
+/**
+ * Starts a local fleet's stopped agents, and returns their URLs. If the supervisor is not running, it only restores
+ * their directories, as a starting agent would.
+ */
 export async function startLocalAgents(
   restore: RestoreCluster,
   objects: ObjectStore,
@@ -51,6 +62,7 @@ export async function startLocalAgents(
   return [];
 }
 
+/** Where the agent's old data directory was moved to, or null if there is no such directory on this host. */
 export function quarantineOf({ node_dir: dir }: FleetAgent, generation: number): string | null {
   const path = dir === undefined ? undefined : `${dir}.${quarantineName(generation)}`;
   return path !== undefined && existsSync(path) ? path : null;

@@ -1,6 +1,8 @@
 /**
- * An opening is the state that the next generation starts from: the restored data, with today's tokens, drains and events, and without members that are gone.
- * It is built once, on the operator's host, and stored like any checkpoint. So all agents get the same, whatever their release.
+ * Builds the initial checkpoint, or "opening", from which a cluster's agents start after an operator's restore. It
+ * consists of the restored data, but with the current tokens, drains and events, and without the members that are not
+ * running. It is built once on the operator's workstation, and uploaded like any other checkpoint, so all agents get
+ * the same state whatever their release.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -39,28 +41,35 @@ import {
 } from "./tokens.js";
 
 interface Data {
-  /** A temporary file. */
+  /** The path of the temporary SQLite file. */
   readonly database: string;
-  /** None for a rebuilt index. */
+  /**
+   * The chains of checkpoints that were merged into the database. Empty if the global index was rebuilt from the
+   * regions.
+   */
   readonly branches: readonly Chain[];
   readonly damaged: readonly Damaged[];
+  /** The ids of checkpoints that were skipped, for example because their host was revoked. */
   readonly refused: readonly string[];
-  /** Stamps from the future were lowered. */
+  /** True if timestamps from the future were lowered to the present. */
   readonly isRestamped: boolean;
-  /** Only for a rebuilt index. */
+  /** What happened to the user's global tables. It is set only for a rebuilt index. */
   readonly ownTables?: OwnTables;
 }
 
 export interface Opening extends Data {
-  /** The checkpoint in the fleet's own store that it builds on. */
+  /** The checkpoint in the fleet's own store that the opening builds on, if any. */
   readonly parent: Manifest | undefined;
-  /** The origin of the writes that were added. */
+  /** The writer id under which the restore added its own writes. */
   readonly origin: string;
-  /** By the store's clock. */
+  /** When the opening was built, by the store's clock. */
   readonly atMs: number;
 }
 
-/** Returns what `use` makes of the opening. Changes nothing in the cluster. */
+/**
+ * Builds the opening in a temporary directory, passes it to `use`, and returns the result. It changes nothing in the
+ * cluster.
+ */
 export async function withOpening<T>(
   restore: RestoreCluster,
   objects: ObjectStore,
@@ -70,11 +79,13 @@ export async function withOpening<T>(
   const isCopy = restore.source !== undefined;
   return withData(restore, objects, running, async (data) => {
     const witnesses = await tokenWitnesses(restore, objects, running, data);
+    // If no current replica is available, the checkpoint's own tokens and drains stay. A copy from another fleet never
+    // keeps them.
     const isKnown = witnesses.length > 0 || isCopy;
     const [tokens, orders] = isKnown
       ? [validTokens(witnesses), presentOrders(witnesses, await presentMs(objects))]
       : [];
-    // Running agents are back in seconds, and their machines must not count as down meanwhile.
+    // Running agents stay members: they are back within seconds, and their machines must not count as down meanwhile.
     const members = await runningNodes(running);
     const atMs = Math.floor(await objects.now());
     const origin = prepareSuccession(data.database, {
@@ -90,7 +101,10 @@ export async function withOpening<T>(
   });
 }
 
-/** The event is part of the opening, so an agent has it exactly if it has followed. */
+/**
+ * The restore's own entry in the event log. It is part of the opening, so an agent has it if and only if it has
+ * switched.
+ */
 function eventRows({ asked, from, source }: RestoreCluster, data: Data, generation: number, atMs: number): RowWrite[] {
   if (asked === undefined) return [];
   const [key, [chain]] = [keyOfGeneration(generation), data.branches];
@@ -99,6 +113,7 @@ function eventRows({ asked, from, source }: RestoreCluster, data: Data, generati
   return [eventStartRow({ ...asked, key, atMs, subject }), eventEndRow(key, { outcome: "done", atMs, detail })];
 }
 
+/** Creates the temporary database, either from a checkpoint or by rebuilding the global index from the regions. */
 async function withData<T>(
   restore: RestoreCluster,
   own: ObjectStore,
@@ -134,7 +149,10 @@ async function withData<T>(
   }
 }
 
-/** The running agents of the newest generation, and its latest checkpoints if they have anything that these agents lack. */
+/**
+ * Reads the current tokens, drains and events from the newest generation's running agents. It also reads the latest
+ * checkpoints, if they have writes that those agents lack.
+ */
 async function tokenWitnesses(
   { cluster, from, source, say }: RestoreCluster,
   objects: ObjectStore,
@@ -162,7 +180,10 @@ async function tokenWitnesses(
   return witnesses;
 }
 
-/** Uploads only the difference to its parent, unless branches were merged or stamps lowered: that can change rows without a new version. */
+/**
+ * Uploads the opening, as a delta on its parent if possible. Merging branches or lowering timestamps can change rows
+ * without a new version, which a delta would miss, so those cases need a full checkpoint.
+ */
 export async function storeOpening(
   objects: ObjectStore,
   { database, branches, parent, origin, atMs, isRestamped }: Opening,

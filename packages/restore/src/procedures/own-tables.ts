@@ -1,6 +1,8 @@
 /**
- * Keeps the users' own global tables when the index is rebuilt, since no region could publish them again. The running routers have the
- * newest rows. The latest checkpoint is read only if it has writes that they lack, so a damaged store does not prevent the rebuild.
+ * Preserves the tables that users have added to the global tier (their "own tables") when an operator rebuilds the
+ * global index from the regions. No region could publish those rows again, so they are copied into the new database.
+ * The running routers have the newest rows. The latest checkpoint is read only if it has writes that the routers lack,
+ * so that a damaged store does not prevent the rebuild.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
@@ -16,7 +18,7 @@ import { testRestorePrefix } from "./checkpoint-store.js";
 import type { OwnTables, RestoreCluster } from "./request.js";
 import { revokedHostsOf, tipsBeyond, witnessAt } from "./tokens.js";
 
-/** Creates the database `path` with those tables, and with an empty index. Throws if a router that runs cannot be read. */
+/** Creates the database `path` with the user's tables and an empty index. Throws if a running router cannot be read. */
 export async function createWithOwnTables(
   path: string,
   { cluster, say }: RestoreCluster,
@@ -28,6 +30,7 @@ export async function createWithOwnTables(
   const trusted = running.filter(({ node }) => !shutOut.has(node));
   const atRouters = Math.max(0, ...trusted.map(({ generation }) => generation));
   const newest = trusted.filter(({ generation }) => generation === atRouters);
+  // Routers with the same digest have the same rows, so one of them is enough.
   const routers = [...new Map(newest.map((it) => [it.ownDigest, it])).values()];
   const stored = await newestGeneration(objects, cluster);
   const image = new NewImage(path, cluster);
@@ -39,7 +42,8 @@ export async function createWithOwnTables(
     for (const { schema } of tips) for (const { name } of parseSchema(schema.sql).tables) named.add(name);
     if (tips.length > 0) {
       const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix(), revoked, say };
-      // After damage, the restore falls back on older checkpoints, which may have rows that the routers have deleted.
+      // After damage, the restore falls back to older checkpoints. Those must not be used, because they may have rows
+      // that the routers have since deleted.
       const isNews = (tip: Manifest): boolean =>
         [stored, OPENING].includes(tip.generation) && !witnesses.some((witness) => includes(witness, tip));
       await withRestoredState({ ...latest, onDamaged: ({ reason }) => damage.push(reason) }, async (state) => {
@@ -50,7 +54,8 @@ export async function createWithOwnTables(
     if (!isUnreadable(thrown)) throw thrown;
     damage.push(thrown.message);
   }
-  // Routers that have missed a restore have rows that it took back, so they count only if nothing else is left.
+  // Routers that have missed a restore still have the rows that it reverted, so they are used only if there is no other
+  // source.
   if (stored <= atRouters || !image.exists) for (const router of routers) await addRouter(image, router);
   if (!image.exists) image.create(await schemaOfFirst(running));
   const { schema, tables } = describeImage(path);
@@ -62,7 +67,10 @@ export async function createWithOwnTables(
   };
 }
 
-/** Without a copy that may be used, the index still needs its own tables. Empty in a dry run while no router runs. */
+/**
+ * Any router's schema, because the index needs its tables even if there is no usable source of rows. It is empty in a
+ * dry run while no router is running.
+ */
 async function schemaOfFirst([router]: readonly AskedAgent[]): Promise<string> {
   return router === undefined ? "" : schemaAt(selectAt(router));
 }
@@ -84,7 +92,10 @@ async function addRouter(image: NewImage, router: AskedAgent): Promise<void> {
   }
 }
 
-/** Begins with the schema of its first source. The applied versions of all sources then decide. */
+/**
+ * The new database. It is created with its first source's schema, and the applied schema versions of all sources then
+ * determine the final one.
+ */
 class NewImage {
   exists = false;
   readonly #path: string;

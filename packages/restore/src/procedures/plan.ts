@@ -1,4 +1,8 @@
-/** Describes the state that a restore gives a cluster. The rows are counted in the restored database itself. */
+/**
+ * Builds the plan that an operator sees before confirming a restore, or in a dry run. The plan names the checkpoint,
+ * says how old it is, and gives the number of rows that each table will have and that will be reverted. The rows are
+ * counted in the restored database itself, which has already been built on the workstation (the `Opening`).
+ */
 import { PatinaClient } from "@patina/api/client";
 import { OPENING } from "@patina/checkpoint";
 import { API } from "@patina/contract";
@@ -11,7 +15,10 @@ import { schemaNotes } from "./schema-files.js";
 import { countTokens } from "./tokens.js";
 
 const COUNTED_WITHIN_MS = 120_000;
-/** Agents on two sides of a cut have different rows. */
+/**
+ * How many agents are asked to count. One is not enough, because agents on different sides of a network partition have
+ * different rows.
+ */
 const COUNTING_MAX = 4;
 
 export async function planOf(
@@ -23,7 +30,8 @@ export async function planOf(
   const { digest, tables, schema } = describeImage(database);
   const schemaFiles = await schemaNotes(database, schema.sql, running);
   const [checkpoint = null, ...merged] = branches.map((chain) => tipOf(chain).id);
-  // The rows of an earlier restore's opening are as old as the checkpoint that it builds on.
+  // Skip the initial checkpoint of an earlier restore, because its rows are as old as the checkpoint that it was built
+  // from.
   const taken = branches.map((chain) => chain.findLast((it) => it.generation !== OPENING) ?? tipOf(chain));
   const takenAtMs = checkpoint === null ? atMs : Math.max(...taken.map((it) => it.takenAtMs));
   const manifests = [...new Map(branches.flat().map((manifest) => [manifest.id, manifest])).values()];
@@ -52,8 +60,9 @@ export async function planOf(
 }
 
 /**
- * A lower bound for each table. The rows beyond the checkpoint leave out forgotten deletions, and rows that only the checkpoint
- * has, so the tables' sizes are compared, too. This also shows that agents can read the checkpoint, before they give up their data.
+ * Estimates how many rows of each table the restore will revert, as a lower bound. Agents count their rows that are
+ * newer than the checkpoint. That misses purged deletions and rows that only the checkpoint has, so the tables' sizes
+ * are compared too. The request also proves that agents can read the checkpoint before they give up their data.
  */
 async function changedRows(
   running: readonly AskedAgent[],
@@ -69,12 +78,13 @@ async function changedRows(
     const { rows } = await client.call(API.countBeyondCheckpoint, { path: { id: checkpoint } });
     for (const [table, beyond] of Object.entries(rows)) raise(table, beyond);
     for (const { name } of parseSchema((await client.call(API.getSchema)).sql).tables) {
-      // Busy readers must not keep a region from being restored.
+      // Ignore a failure, because an agent that is too busy for queries must not prevent a restore.
       const now = await client.query(`SELECT count(*) FROM ${quoteName(name)}`).catch(() => undefined);
       if (now !== undefined) raise(name, Math.abs(Number(now.rows[0]?.[0]) - (restored[name] ?? 0)));
     }
   };
   const [first, ...others] = running.slice(0, COUNTING_MAX).map(count);
+  // The first agent must succeed, while the others only improve the estimate.
   await Promise.all([first, Promise.allSettled(others)]);
   return changed;
 }

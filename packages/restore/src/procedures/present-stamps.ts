@@ -1,4 +1,8 @@
-/** Keeps times and stamps from the future out of a new generation. */
+/**
+ * Keeps future times out of a restore. A host with a wrong clock can write rows with future timestamps, which would win
+ * against all correct writes until that time arrives. An operator's restore therefore lowers such timestamps to the
+ * present. This file also rejects a restore to a time that lies in the future.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf, type RowWrite } from "@patina/base";
 import { type Chain, type ObjectStore, timeOf, UPLOAD_MS_MAX } from "@patina/checkpoint";
@@ -9,17 +13,26 @@ import { newNodeId, systemNow } from "@patina/system";
 import { isAhead, type RestoreState, tipOf, withRestoredState } from "@patina/backup";
 import type { AskedAgent } from "./agents.js";
 
-/** Of the agents with such stamps, and of the others. Within each group, agents have each other's writes. */
+/**
+ * How many agents with future timestamps, and how many without, are asked for a checkpoint. A few suffice, because the
+ * agents in each group have each other's writes.
+ */
 const STORING_MAX = 3;
-/** More than clocks differ, and less than time zones do. */
+/** How far in the future a requested time may be. This allows for clock skew, but catches a wrong time zone. */
 const AHEAD_MS_MAX = 10 * 60_000;
 
-/** A store whose clock is behind must not make right stamps look early. */
+/**
+ * The later of the store's and this host's time, so that a store with a slow clock does not make correct timestamps
+ * look like future ones.
+ */
 export async function presentMs(objects: ObjectStore): Promise<number> {
   return Math.floor(Math.max(await objects.now(), systemNow().wallMs));
 }
 
-/** A time in the future would select the latest checkpoint, with the very mistake that is to be taken back. Throws `bad-request`. */
+/**
+ * Throws `bad-request` for a future time. It would select the latest checkpoint, which contains the very mistake that
+ * the operator wants to revert.
+ */
 export async function refuseFutureTime(objects: ObjectStore, which: string | undefined): Promise<void> {
   const atMs = which === undefined ? undefined : await timeOf(objects, which);
   if (atMs === undefined) return;
@@ -31,14 +44,17 @@ export async function refuseFutureTime(objects: ObjectStore, which: string | und
   });
 }
 
-/** Agents that such stamps divide may never count as caught up, and then take no checkpoints on their own. So they are asked for one. */
+/**
+ * Asks agents for a checkpoint if any of them has future timestamps. Agents that disagree about such writes may never
+ * count as caught up, and then take no checkpoints on their own.
+ */
 export async function storeIfAhead(
   running: readonly AskedAgent[],
   nowMs: number,
   say: (message: string) => void,
 ): Promise<void> {
   const found = await mapLimited(running, async (agent) => {
-    // Busy readers must not keep a region from being restored.
+    // Ignore a failure, because an agent that is too busy for queries must not prevent a restore.
     const answer = await new PatinaClient(agent.api)
       .query("SELECT CAST(max(hlc) AS TEXT) FROM _patina_origins")
       .catch(() => undefined);
@@ -60,7 +76,10 @@ export async function storeIfAhead(
   });
 }
 
-/** Lowers the stamps of `database`, which was restored as `restore` says. False if it has none from the future. */
+/**
+ * Lowers the future timestamps in `database`, which was restored with the options `restore`. Returns false if it has
+ * none.
+ */
 export async function bringToPresent(
   restore: RestoreState,
   { database, branches }: { readonly database: string; readonly branches: readonly Chain[] },
@@ -77,7 +96,10 @@ export async function bringToPresent(
   return true;
 }
 
-/** Only the checkpoints of members that have held those stamps back still have these deletions. */
+/**
+ * Finds the deletions that lost against a future timestamp. They survive only in the checkpoints of members that did
+ * not apply the future writes, so this restores those checkpoints separately.
+ */
 async function deletionsOfOthers(restore: RestoreState, database: string, nowMs: number): Promise<RowWrite[]> {
   try {
     const sound = { ...restore, stampsUntilMs: nowMs, say: () => undefined };

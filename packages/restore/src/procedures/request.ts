@@ -1,4 +1,9 @@
-/** What an operator asks of a restore or a rollback, and what it answers. */
+/**
+ * The input and output types of `restoreCluster`, which restores or rolls back a whole cluster from a checkpoint.
+ * `RestoreCluster` is the operator's request, `RestorePlan` describes the state that the cluster will get, and
+ * `RestoredCluster` adds the outcome. The plan has a schema because it is saved in the object store, and read back when
+ * an interrupted restore is resumed.
+ */
 import type { Claimant, ObjectStore, Progress } from "@patina/checkpoint";
 import type { Fleet } from "@patina/operator";
 import type { EventStart } from "@patina/database";
@@ -13,19 +18,24 @@ export interface RestoreCluster {
   /** Another fleet's store, from which the data is copied. */
   readonly source?: ObjectStore | undefined;
   /**
-   * `restore` refuses a cluster that runs or has data, and `replace` accepts it. `rollback` needs a running one, leaves stopped agents
-   * alone, and takes no older checkpoint in place of a damaged one.
+   * - `restore` rejects a cluster that is running or has data.
+   * - `replace` accepts such a cluster.
+   * - `rollback` requires a running cluster, leaves stopped agents alone, and never substitutes an older checkpoint for
+   *   a damaged one.
    */
   readonly mode: "restore" | "replace" | "rollback";
   readonly reason: string;
-  /** For the record of events. */
+  /** Who requested the restore and why, for the event log. */
   readonly asked?: Pick<EventStart, "action" | "by" | "user" | "reason">;
   readonly isDryRun?: boolean;
-  /** Gets the plan before anything is changed. */
+  /** Called with the plan before anything is changed. It can throw to cancel the restore. */
   readonly confirm?: (plan: RestorePlan) => Promise<void>;
-  /** From `opening` on, the command may no longer be able to take the restore back. From `open` on, it cannot. */
+  /**
+   * Called with `opening` just before the write that commits the restore, and with `open` after it. From `opening` on,
+   * interrupting the command may no longer cancel the restore.
+   */
   readonly onStage?: (stage: "opening" | "open", generation: number) => void;
-  /** What the operator's own files show of the fleet. */
+  /** The CAs and nodes known from the operator's own files, which prove that the store belongs to this fleet. */
   readonly claimant: Claimant;
   readonly onProgress: (where: string, progress: Progress) => void;
   /** Receives a message for each step. */
@@ -36,7 +46,7 @@ const counts = z.record(z.string(), z.number());
 
 /** What a rebuild of the index does with the users' own global tables. */
 const ownTablesSchema = z.object({
-  /** By table, its rows. */
+  /** The number of rows that each table keeps. */
   kept: counts,
   /** Tables that only a damaged checkpoint has. */
   lost: z.array(z.string()),
@@ -55,37 +65,41 @@ const schemaNoteSchema = z.object({
 
 export type SchemaNote = z.infer<typeof schemaNoteSchema>;
 
-/** The state that the cluster gets. */
+/** The state that the cluster will have after the restore. */
 export const planSchema = z.object({
   cluster: z.string(),
   generation: z.number(),
-  /** Null for a rebuilt index. */
+  /** The id of the restored checkpoint, or null if the global index is rebuilt from the regions. */
   checkpoint: z.string().nullable(),
-  /** The last checkpoints of further branches, whose writes are included. */
+  /**
+   * The last checkpoints of other branches, such as the other side of a network partition, whose writes are merged in.
+   */
   merged: z.array(z.string()),
   /** Checkpoints that could not be restored. Their writes are missing. */
   damaged: z.array(z.object({ checkpoint: z.string(), reason: z.string() })),
-  /** The last checkpoints of hosts that were shut out. Their later writes are put aside. */
+  /**
+   * The last checkpoints of hosts that were locked out, for example by a revocation. Their later writes are set aside.
+   */
   refused: z.array(z.string()).optional(),
   takenAt: z.string().nullable(),
-  /** The checkpoint's age. Writes of that time are lost, if there were any. */
+  /** The checkpoint's age. Any writes made since it was taken are lost. */
   lostSeconds: z.number(),
   /** The number of bases and deltas, their size, and their size in the store. */
   checkpoints: z.number(),
   bytes: z.number(),
   storedBytes: z.number(),
   digest: z.string(),
-  /** By table, the rows after the restore. */
+  /** The number of rows in each table after the restore. */
   rows: counts,
-  /** The tokens that it keeps. Missing in the record of a restore by an earlier release. */
+  /** The number of tokens after the restore. Plans saved by an earlier release lack it. */
   tokens: z.number().optional(),
-  /** By table, the rows that are taken back, as one running agent sees it. */
+  /** The number of rows that are reverted in each table, as a running agent sees it. */
   changed: counts,
-  /** The URLs of the agents that ran when they were asked. */
+  /** The URLs of the agents that were running when the plan was made. */
   running: z.array(z.string()),
-  /** Missing if the running agents' files all match. */
+  /** How the running agents' schema files differ from the restored schema. Absent if they all match. */
   schemaFiles: z.array(schemaNoteSchema).optional(),
-  /** Only for a rebuilt index. */
+  /** Set only when the global index is rebuilt. */
   ownTables: ownTablesSchema.optional(),
 });
 
@@ -93,6 +107,7 @@ export type RestorePlan = z.infer<typeof planSchema>;
 
 export interface RestoredAgent {
   readonly agent: string;
+  /** `begun anew` means that the agent has restarted with the restored data, and is ready. */
   readonly state: "begun anew" | "unreachable";
   /** Where its old data directory went, if that is on this host. */
   readonly quarantine: string | null;
@@ -100,10 +115,13 @@ export interface RestoredAgent {
 
 export interface RestoredCluster extends RestorePlan {
   readonly agents: readonly RestoredAgent[];
-  /** False if no agent runs. Each one restores itself when it starts. */
+  /** False if no agent is running. Each agent then restores itself when it starts. */
   readonly started: boolean;
-  /** Routers that run, but did not answer from the new generation in time. */
+  /** The running routers that did not serve the restored data in time. */
   readonly routersBehind: readonly string[];
-  /** Set if an earlier run had opened the generation. `followed`: the agents had restored it before this run began. */
+  /**
+   * Set if this run resumed a restore that an earlier run had committed. `followed` means that the agents had already
+   * switched too.
+   */
   readonly resumed?: "opened" | "followed";
 }

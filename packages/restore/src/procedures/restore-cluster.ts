@@ -1,6 +1,8 @@
 /**
- * The procedure behind `restore`, `rollback`, `rebuild` and `readmit`. One write decides: the record of the next generation. Before it
- * nothing has changed. After it every agent restores itself, even if this command is killed.
+ * The procedure behind the commands `restore`, `rollback`, `rebuild` and `readmit`. It builds the cluster's new state
+ * on the operator's workstation, uploads it to the object store, and has the agents restart from it. A single write
+ * commits the restore: the record that "opens" the cluster's next generation. Before that write, nothing has changed.
+ * After it, every agent restores itself, even if this command is killed.
  */
 import { keepRecords, listedOnce, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
@@ -42,7 +44,8 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   if (isDryRun) return { ...plan, ...resumed, agents: [], started: false, routersBehind: [] };
   restore.onStage?.("open", plan.generation);
 
-  // The new record is all that stands between the next start and the state that was given up.
+  // Make a spare copy of the new record now. If the record were lost, the next agent to start would restore the
+  // abandoned state.
   await keepRecords(objects, cluster);
   say(`generation ${plan.generation} of ${cluster} is open: telling the agents`);
   const launched = await startLocalAgents(restore, objects, plan);
@@ -56,9 +59,12 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
 }
 
 /**
- * A revocation or a drain during the build or the countdown would be missing from the opening, so then it is built once more. The same
- * holds for the users' tables when the index is rebuilt. `confirmed` is the store as the first build has listed it, so that `latest`
- * stays the checkpoint of the plan.
+ * Builds the new state, has the operator confirm it, and commits it.
+ *
+ * A revocation or a drain made during the build or the countdown would be missing from that state, so in that case it
+ * is built once more. The same applies to the user's tables when the index is rebuilt. The second build gets
+ * `confirmed`, the store with the first build's list of checkpoints, so that `latest` still means the checkpoint that
+ * the operator confirmed.
  */
 async function buildAndOpen(
   restore: RestoreCluster,
@@ -93,7 +99,10 @@ async function buildAndOpen(
   return buildAndOpen(restore, objects, now, generation, listed);
 }
 
-/** Agents follow a generation by themselves. Once they have, the plan's counts are the earlier run's, and later writes stay. */
+/**
+ * Describes how far an earlier run got. Agents switch to a new generation by themselves. If they all have, this run
+ * reverts nothing, so the plan's counts of changed rows are cleared.
+ */
 function resumedOf(
   { generation }: RestorePlan,
   running: readonly AskedAgent[],
@@ -103,8 +112,9 @@ function resumedOf(
 }
 
 /**
- * For a region that started anew after it had lost its checkpoints, too: the global tier knows a later generation of it, and refuses what it
- * publishes. This moves its present data to a generation that is accepted.
+ * Readmits a region that started from scratch after losing both its disks and its checkpoints. The routers remember a
+ * later generation of the region, and reject what it publishes. This moves the region's current data into a generation
+ * that they accept.
  */
 export async function readmitRegion(
   region: Omit<RestoreCluster, "from" | "mode" | "reason">,

@@ -1,6 +1,7 @@
 /**
- * Keeps a rotation to the store that its key file is for. A rotation of any other store would take a key out of the file, and leave
- * the fleet's store with that key alone.
+ * Checks that `patina checkpoint rotate-key` is being run on the object store that the key file is used for. Rotating
+ * any other store, for example after a typo in the URL, would remove the old key from the file while the fleet's real
+ * store can still be opened only with that key.
  */
 import { AppError } from "@patina/base";
 import { hasCheckpoints, type KeyRing, type ObjectStore, openObjectStore } from "@patina/checkpoint";
@@ -9,22 +10,28 @@ import { type RunningHost, surveyFleet } from "../store/survey.js";
 import { namedStore } from "./fleet-store.js";
 import { whyOtherStore } from "./same-store.js";
 
+/** The fleet to which the key file probably belongs. */
 export interface KeyOwner {
   readonly fleet: Fleet;
-  /** The key file lies in this fleet's directory. Otherwise only the agents can tell whether it is theirs. */
+  /**
+   * True if the key file is in this fleet's directory. Otherwise, only the agents can tell whether the key is theirs.
+   */
   readonly isCertain: boolean;
 }
 
 const UNCHANGED =
   "Nothing was changed. Leave out the URL: `patina checkpoint rotate-key --fleet patina-fleet` takes the fleet's store.";
 
-/** The URLs of all clusters, each once. */
+/** The distinct store URLs of the fleet's clusters. */
 export function storesOf(fleet: Fleet): string[] {
   const named = [GLOBAL_CLUSTER, ...Object.keys(fleet.regions)].flatMap((it) => namedStore(fleet, it) ?? []);
   return [...new Set(named.map((it) => openObjectStore(it).url))];
 }
 
-/** Throws `store-differs` for an empty store, and for one that the key's fleet does not use. A fleet with another key has no say. */
+/**
+ * Throws `store-differs` if the store is empty, or if the key's fleet does not use it. Nothing is checked if neither
+ * the key nor the store is this fleet's.
+ */
 export async function refuseUnusedStore(
   records: ObjectStore,
   ring: KeyRing,
@@ -51,13 +58,19 @@ export async function refuseUnusedStore(
   });
 }
 
-/** Adding a key needs no agent, so agents that refuse the caller count like those that do not answer. */
+/**
+ * The running agents that have one of these keys. Adding a key must work without agents, so a rejected credential is
+ * treated like no response.
+ */
 async function holdersOf(fleet: Fleet, { keys }: KeyRing): Promise<RunningHost[]> {
   const survey = await surveyFleet(fleet).catch(() => undefined);
   return survey?.running.filter((host) => keys.some(({ id }) => host.keys?.includes(id))) ?? [];
 }
 
-/** Retiring needs the right to delete, so operators name the agents' store with another profile. */
+/**
+ * Identifies a store regardless of its credentials. Retiring a key needs permission to delete, so operators often use a
+ * URL with a different profile from the agents'.
+ */
 function placeOf(store: string): string {
   const { protocol, host, pathname, searchParams } = new URL(store);
   return [protocol, host, pathname.replace(/\/+$/, ""), searchParams.get("endpoint")].join(" ");

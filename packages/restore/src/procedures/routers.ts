@@ -1,4 +1,8 @@
-/** Waits until the routers answer from a restored cluster. */
+/**
+ * The parts of a restore that talk to the routers. Beforehand, the command asks them whether the region is really down.
+ * Afterwards, it waits until they serve the restored data, so that lookups from other regions work when the command
+ * returns.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
@@ -20,11 +24,12 @@ export interface KnownRegion {
   readonly region: string;
   readonly generation: number;
   readonly heartbeatMs: number;
+  /** `open` while the router cannot reach any agent of the region. */
   readonly circuit?: string;
 }
 
 const ANSWER_WITHIN_MS = 5000;
-/** Several heartbeats of a region. */
+/** How long to wait for the routers. This covers several heartbeats of a region. */
 const FOLLOWED_WITHIN_MS = 60_000;
 const POLL_MS = 500;
 
@@ -33,8 +38,8 @@ export async function regionsAt(router: PatinaClient): Promise<readonly KnownReg
 }
 
 /**
- * Whether a router gets an answer from the region; undefined if no router answers. A tunnel, a firewall or an outdated list of hosts may
- * hide its agents from the operator.
+ * Whether a router can query the region, or undefined if no router responds. The region may be running even though a
+ * tunnel, a firewall or an outdated host list hides its agents from the operator.
  */
 export async function answersRouters(fleet: Fleet, region: string): Promise<boolean | undefined> {
   let router: PatinaClient | undefined;
@@ -50,7 +55,10 @@ export async function answersRouters(fleet: Fleet, region: string): Promise<bool
   return router === undefined ? undefined : false;
 }
 
-/** Returns the names of the routers that run, and have not followed in time. That is no error: a region works without them. */
+/**
+ * Waits for the routers, and returns the names of running routers that did not catch up in time. That is not an error,
+ * because a region works without them.
+ */
 export async function waitForRouters(fleet: Fleet, plan: RestorePlan): Promise<string[]> {
   const untilMs = systemNow().monotonicMs + FOLLOWED_WITHIN_MS;
   for (let behind: readonly FleetAgent[] = fleet.global; ; await delay(POLL_MS)) {

@@ -1,6 +1,8 @@
 /**
- * Agents follow only a generation in their own store. One store may have several URLs, and a fresh copy has the same objects as its original.
- * So where the URLs differ, an agent writes a new object, and the command looks for it.
+ * Checks that a command uses the same object store as the running agents, because agents never see a restore that is
+ * written to another store. Comparing URLs is not enough, since one store can have several. Nor is comparing contents,
+ * since a fresh copy has the same objects as its original. If the URLs differ, an agent therefore writes a new object,
+ * and the command looks for it.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
@@ -10,10 +12,13 @@ import { type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
 import type { AskedAgent } from "./agents.js";
 import type { RestoreCluster } from "./request.js";
 
-/** The agent asks its store meanwhile. */
+/** The timeout is long, because the agent has to contact its store before it responds. */
 const ANSWER_WITHIN_MS = 30_000;
 
-/** Throws `store-differs` or `store-foreign` if the running agents all use another store. Writes nothing to such a one. */
+/**
+ * Throws `store-differs` or `store-foreign` if all running agents use a store other than `objects`. It writes nothing
+ * to `objects` in that case.
+ */
 export async function refuseOtherStore(
   { cluster, claimant }: Pick<RestoreCluster, "cluster" | "claimant">,
   objects: ObjectStore,
@@ -33,7 +38,10 @@ export async function refuseOtherStore(
   );
 }
 
-/** A line for each store of the agents. Undefined if one of them is `objects`, or if there is none. */
+/**
+ * Returns a line of explanation for each store that the agents use. Undefined if one of those stores is `objects`, or
+ * if there are none.
+ */
 export async function whyOtherStore(
   objects: ObjectStore,
   byStore: ReadonlyMap<string, FleetAgent & { readonly cluster: string }>,
@@ -50,7 +58,9 @@ export async function whyOtherStore(
   return causes;
 }
 
-/** Nothing for an agent that restarts. */
+/**
+ * Returns the agent's store URL, paired with the agent. The result is empty if the agent is restarting or has no store.
+ */
 async function storeOf(agent: FleetAgent): Promise<[string, FleetAgent][]> {
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });

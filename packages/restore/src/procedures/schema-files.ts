@@ -1,4 +1,8 @@
-/** Tells the operator beforehand how the running agents' schema files differ from the schema that a restore brings. */
+/**
+ * Compares each running agent's schema files with the schema in the checkpoint that is about to be restored. An old
+ * checkpoint may predate a schema change, for example. The resulting notes appear in the restore's plan, so that the
+ * operator knows beforehand which schema the agents will use, and whether `patina status` will complain.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
@@ -12,10 +16,16 @@ type Verdict = Omit<SchemaNote, "agents">;
 interface Restored {
   readonly database: string;
   readonly schema: Schema;
+  /**
+   * True if the schema was set with `patina schema apply`, in which case it takes precedence over the agents' files.
+   */
   readonly isApplied: boolean;
 }
 
-/** One note for all agents with the same difference. An agent that cannot be compared never prevents the restore. */
+/**
+ * Returns one note for each distinct difference, naming the agents that have it. If an agent cannot be compared, that
+ * is only a warning.
+ */
 export async function schemaNotes(
   database: string,
   sql: string,
@@ -35,11 +45,12 @@ export async function schemaNotes(
       .catch((thrown: unknown) => warning(`cannot compare the schema files: ${asAppError(thrown).message}`)),
   );
   const keys = verdicts.map((verdict) => JSON.stringify(verdict));
-  return verdicts.flatMap((verdict, at) =>
-    verdict === undefined || keys.indexOf(keys[at] ?? "") < at
-      ? []
-      : { agents: namesOf(running.filter((_, other) => keys[other] === keys[at])), ...verdict },
-  );
+  return verdicts.flatMap((verdict, at) => {
+    if (verdict === undefined) return [];
+    const isRepeat = keys.indexOf(keys[at] ?? "") < at;
+    if (isRepeat) return [];
+    return { agents: namesOf(running.filter((_, other) => keys[other] === keys[at])), ...verdict };
+  });
 }
 
 function verdictOf({ sql: inUse, files }: Answer<typeof API.getSchema>, restored: Restored): Verdict | undefined {
@@ -67,7 +78,7 @@ function problem(cause: string): Verdict {
   return { severity: "problem", text };
 }
 
-/** Agents of 0.4.0 do not show their files, so the schema that they use stands in for those. */
+/** Agents of 0.4.0 do not report their schema files, so the schema that they are using is compared instead. */
 function verdictOfEarlier(restored: Schema, inUse: Schema): Verdict | undefined {
   const difference = compareFiles(restored, inUse);
   if (difference.fits) return undefined;

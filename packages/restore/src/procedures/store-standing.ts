@@ -1,4 +1,8 @@
-/** What the store tells `patina status` about a cluster whose agents do not answer. Only reads. */
+/**
+ * Reads a cluster's status from its object store, for `patina status` when the cluster's agents are not responding. The
+ * store shows how old the newest checkpoint is, whether a restore is waiting for agents to start, and why empty agents
+ * cannot restore their data. Nothing is written to the store.
+ */
 import {
   type GenerationRecord,
   latestGeneration,
@@ -15,13 +19,13 @@ import { namedStore, openFleetStore } from "./fleet-store.js";
 export interface StoreStanding {
   /** The age of the newest checkpoint of the newest generation, if it was asked for and there is one. */
   readonly ageMs: number | undefined;
-  /** The newest generation, if no agent has taken a checkpoint in it since an operator opened it. */
+  /** The record of the latest restore, if no agent has taken a checkpoint since. */
   readonly unstarted: GenerationRecord | undefined;
-  /** Why agents wait, with the remedy. */
+  /** Why empty agents are waiting instead of starting, followed by the remedy. */
   readonly waiting: string | undefined;
 }
 
-/** Undefined if the fleet names no store. Throws as the store does. */
+/** Returns undefined if the fleet has no store. The store's errors are passed on. */
 export async function storeStandingOf(
   fleet: Fleet,
   cluster: string,
@@ -29,12 +33,13 @@ export async function storeStandingOf(
 ): Promise<StoreStanding | undefined> {
   if (namedStore(fleet, cluster) === undefined) return undefined;
   const objects = await openFleetStore(fleet, cluster, { patience: "none" });
-  // A directory tells its time by a write, and may not even exist on this host.
+  // Use this host's clock. Reading the time of a directory store requires a write, and the directory may not even exist
+  // on this host.
   const nowMs = systemNow().wallMs;
   const generation = Math.max(1, await newestGeneration(objects, cluster));
   const waiting = await readWaiting(objects, cluster, { generation, nowMs });
   const listed = wantsAge ? await listCheckpoints(objects, cluster, { generation }) : [];
-  // A generation has only its opening until its agents have started.
+  // A new generation has no checkpoints of its own until its agents have started, so fall back to all checkpoints.
   const newest = newestAt(wantsAge && listed.length === 0 ? await listCheckpoints(objects, cluster) : listed, nowMs);
   const isUnstarted = wantsAge && generation > 1 && listed.length === 0;
   return {

@@ -1,4 +1,9 @@
-/** Finds the tokens that are valid now, the drains and removals, and the events: they must not go back in time with the data. */
+/**
+ * Collects the records that a restore must not revert: tokens and revocations, administrative state such as drains and
+ * removals ("orders"), and the event log. Otherwise, restoring yesterday's checkpoint would make a token that was
+ * revoked today valid again. The records are read from running agents and from the latest checkpoint. These replicas
+ * may disagree, so their records are merged.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { asAppError, Ranges, type RowWrite } from "@patina/base";
 import { ChainSearch, includes, type Manifest, type ObjectStore } from "@patina/checkpoint";
@@ -22,15 +27,15 @@ interface TokenRow {
   readonly version: number;
 }
 
-/** What one copy of the present generation knows. */
+/** The records in one replica of the current generation, which is either a running agent or a checkpoint. */
 export interface TokenWitness {
-  /** By origin, the held versions as in a manifest. */
+  /** The versions (numbered transactions) that the replica has from each origin, in the format of a manifest. */
   readonly holdings: Readonly<Record<string, string>>;
-  /** By id, each token's row, and the version that wrote it. */
+  /** Each token's row by id, with the version that wrote it. */
   readonly tokens: ReadonlyMap<string, TokenRow>;
-  /** As `ORDER_ROWS` gives them. */
+  /** The result of the query `ORDER_ROWS`. */
   readonly orders?: Rows;
-  /** As `EVENT_ROWS` gives them. */
+  /** The result of the query `EVENT_ROWS`. */
   readonly events?: Rows;
 }
 
@@ -43,8 +48,9 @@ const ORDER_ROWS = `SELECT worker, kind, active, detail, CAST(_patina_hlc AS TEX
 const HAS_ORDERS = `SELECT 1 FROM sqlite_schema WHERE name = '${ORDERS.rows}'`;
 
 /**
- * A copy that holds the version of a row, and lacks the row, has seen its revocation. One that has the row in another version has the
- * later one. The records of revocations stay if any copy has them, because a revoked host may be among the witnesses.
+ * Merges the replicas' tokens. If a replica has applied the version that wrote a token but lacks its row, the token was
+ * revoked. If it has a different row instead, that row is newer. A revocation record is kept if any replica has it,
+ * because one of the replicas may be the revoked host itself.
  */
 export function validTokens(witnesses: readonly TokenWitness[]): RowWrite["values"][] {
   const holds = ({ holdings }: TokenWitness, { origin, version }: TokenRow): boolean =>
@@ -68,9 +74,13 @@ export function countTokens(database: string): number {
   );
 }
 
-/** The orders in force. Of two copies of an order, the later one counts. None is dated after `nowMs`. */
+/**
+ * Merges the replicas' administrative state, and returns the active entries. The latest write of each entry wins, and
+ * times after `nowMs` are lowered to it.
+ */
 export function presentOrders(witnesses: readonly TokenWitness[], nowMs: number): RowWrite["values"][] {
   const rows = witnesses.flatMap(({ orders = [] }) => orders.map((row) => row.map(String)));
+  // Column 4 is the write's timestamp, and the first two columns are the key.
   const oldestFirst = rows.toSorted((a, b) => Number(BigInt(a[4] ?? 0) - BigInt(b[4] ?? 0)));
   const latest = new Map(oldestFirst.map((row) => [JSON.stringify(row.slice(0, 2)), row]));
   return [...latest.values()].flatMap(([worker = "", kind = "", active, detail = "", , at = "0"]) =>
@@ -83,7 +93,10 @@ export function presentEvents(witnesses: readonly TokenWitness[]): RowWrite[] {
   return [...rows].map(([id, details]) => eventRow(String(id), String(details)));
 }
 
-/** Nothing for a database of the first release, which has no tokens. */
+/**
+ * Reads the records in a restored database. The result is empty for a database of the first release, which has no
+ * tokens.
+ */
 export function witnessIn(database: string): TokenWitness[] {
   if (queryImage(database, HAS_TOKENS).length === 0) return [];
   const orders = queryImage(database, HAS_ORDERS).length === 0 ? [] : queryImage(database, ORDER_ROWS);
@@ -91,12 +104,14 @@ export function witnessIn(database: string): TokenWitness[] {
   return [{ ...witnessOf(queryImage(database, HOLDINGS), queryImage(database, TOKEN_ROWS)), orders, events }];
 }
 
-/** Nothing for an agent of the first release, or one that has stopped meanwhile. */
+/**
+ * Reads a running agent's records. The result is empty if the agent runs the first release, or has stopped meanwhile.
+ */
 export async function witnessAt(api: string): Promise<TokenWitness[]> {
   const query = async (sql: string): Promise<Rows> => (await new PatinaClient(api).query(sql)).rows;
   try {
     if ((await query(HAS_TOKENS)).length === 0) return [];
-    // Holdings first: otherwise a token that arrives in between would look revoked.
+    // Read the versions first. Otherwise, a token that arrives between the two queries would look revoked.
     const witness = witnessOf(await query(HOLDINGS), await query(TOKEN_ROWS));
     const orders = (await query(HAS_ORDERS)).length === 0 ? [] : await query(ORDER_ROWS);
     return [{ ...witness, orders, events: await query(EVENT_ROWS) }];
@@ -106,7 +121,10 @@ export async function witnessAt(api: string): Promise<TokenWitness[]> {
   }
 }
 
-/** The newest checkpoints of the store's branches that no witness includes. Throws if they cannot be read. */
+/**
+ * Returns the last checkpoint of each branch in the store, unless one of the replicas already has all its writes.
+ * Throws if they cannot be read.
+ */
 export async function tipsBeyond(
   objects: ObjectStore,
   cluster: string,
@@ -122,7 +140,7 @@ export async function revokedHostsOf(running: readonly AskedAgent[], cluster: st
   return (await mapLimited([...distinct.values()], async (api) => revokedHostsAt(api, cluster))).flat();
 }
 
-/** Nothing in the same cases as `witnessAt`. */
+/** The result is empty if the agent runs the first release, or has stopped meanwhile. */
 async function revokedHostsAt(api: string, cluster: string): Promise<RevokedHost[]> {
   const client = new PatinaClient(api);
   try {

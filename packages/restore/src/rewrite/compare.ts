@@ -1,4 +1,9 @@
-/** Compares the wanted states of a table's rows with the running cluster, and adds the difference to a plan. */
+/**
+ * The first stage of `patina region undo` and `patina salvage replay`. It compares the "wanted" state of a table's
+ * rows, which comes from a checkpoint or from saved rows, with their present state in the running cluster. For each row
+ * that differs, `decide` chooses whether to write it or leave it alone, and the outcome is added to the plan. Nothing
+ * is written to the cluster here.
+ */
 import { must, type SqlValue } from "@patina/base";
 import { NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { Database } from "@patina/sqlite";
@@ -10,26 +15,34 @@ import type { Plan } from "./plan.js";
 
 export interface WantedRow {
   readonly key: Key;
-  /** By column, in the schema of their time. Undefined if the row should not exist. */
+  /**
+   * The values by column name, in the schema that applied when they were written. Undefined if the row should not
+   * exist.
+   */
   readonly values: Readonly<Record<string, SqlValue>> | undefined;
+  /** The timestamps that determine which writes to the row may be overwritten. */
   readonly bounds: Bounds;
 }
 
 export interface WantedTable extends Rules {
-  /** As it is now. */
+  /** The table's current schema. */
   readonly table: TableSchema;
   readonly rows: Iterable<WantedRow>;
-  /** Whether the present note of a move between regions is newer than the wanted row. */
+  /**
+   * Given the current note about a machine's move between regions, says whether the move happened after the wanted
+   * state.
+   */
   readonly isLaterMove: (id: string, note: string) => boolean;
 }
 
+/** A wanted row's values, converted to the table's current schema. */
 interface Fitted {
   readonly values: readonly SqlValue[];
-  /** Why the table does not take them. */
+  /** Why the table rejects the values, for example because of a new constraint. */
   readonly refusal?: string;
 }
 
-/** The keys of one query. */
+/** The limits on the keys that one query looks up. */
 const KEY_VALUES_MAX = 1000;
 const KEY_BYTES_MAX = 256 << 10;
 
@@ -73,15 +86,19 @@ export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: P
   }
 }
 
-/** How the ids of running registrars' rows begin. Only a worker's agent notices that its registrar has ended, so that must answer. */
+/**
+ * The id prefixes of the rows that running registrars maintain. Only a worker's own agent notices when its registrar
+ * stops, so a lease counts only if that agent is responding.
+ */
 async function registeredPrefixes({ reader, agents }: LiveCluster): Promise<string[]> {
   const running = (await runningRegistrars(reader)).filter(([worker]) => worker === NO_WORKER || agents.has(worker));
   return running.map(([worker, source]) => rowPrefix(worker, source));
 }
 
 /**
- * Fits old values into today's table: a newer column keeps its present value, and a removed one is left out. An empty copy of the
- * table converts and checks them as the agent will.
+ * Returns a function that converts old values to the current table. A column added since keeps its present value, and a
+ * removed column is omitted. Each row is inserted into an empty copy of the table, so that SQLite converts and checks
+ * it just as the agent will.
  */
 function fitterOf(trial: Database, table: TableSchema): (given: WantedRow["values"] & {}, present: Present) => Fitted {
   const columns = table.columns.filter(({ isGenerated }) => !isGenerated);

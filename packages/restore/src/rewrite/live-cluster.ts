@@ -1,4 +1,8 @@
-/** Finds the agents that an undo or a replay works with: one for each worker, and one that has the writes of all, to read from. */
+/**
+ * Connects to a running cluster for `patina region undo` and `patina salvage replay`, which write earlier states of
+ * rows back. They need each worker's agent, because only a row's owner may write it. They also need one agent that has
+ * the writes of all the others, the "reader", from which they read the present rows.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, type Hlc, must } from "@patina/base";
@@ -10,9 +14,12 @@ export interface LiveCluster {
   readonly name: string;
   readonly generation: number;
   readonly schema: Schema;
-  /** The latest stamp of any agent when the command began. The operator's own clock may be wrong. */
+  /**
+   * The latest timestamp at any agent when the command began. It is used instead of the workstation's clock, which may
+   * be wrong.
+   */
   readonly began: Hlc;
-  /** Also writes the rows without an owner. */
+  /** The agent to read from. It also writes the rows that have no owner. */
   readonly reader: PatinaClient;
   /** The agents that answer, by worker. */
   readonly agents: ReadonlyMap<string, PatinaClient>;
@@ -28,7 +35,9 @@ interface Answering extends Digest {
 const CATCH_UP_LOOKS_MAX = 60;
 const LOOK_EVERY_MS = 250;
 
-/** Throws `region-unknown`, `region-unreachable`, `not-ready`, and an agent's refusal of the caller. */
+/**
+ * Throws `region-unknown`, `region-unreachable` or `not-ready`, or the error of an agent that rejects the credential.
+ */
 export async function openLiveCluster(fleet: Fleet, name: string): Promise<LiveCluster> {
   const asked = (await mapLimited(agentsOfCluster(fleet, name), ask)).flat().filter((it) => it.cluster.name === name);
   if (asked.length === 0) {
@@ -62,7 +71,10 @@ async function ask({ api }: FleetAgent): Promise<Answering[]> {
   }
 }
 
-/** An agent that has not heard of the whole mistake yet would show only a part of the difference. */
+/**
+ * Waits for an agent that has every other agent's writes. An agent that has received only some of the mistaken writes
+ * would show only some of the rows to revert.
+ */
 async function caughtUp(name: string, agents: readonly Answering[]): Promise<PatinaClient> {
   let lack = "";
   for (let look = 0; look < CATCH_UP_LOOKS_MAX; look++) {

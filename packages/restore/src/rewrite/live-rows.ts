@@ -1,4 +1,8 @@
-/** Reads rows of a running cluster with their exact values and stamps. These are plain queries, so they never hold up an agent's writes. */
+/**
+ * Reads rows from a running cluster with their exact values and timestamps, so that an undo or a replay can compare
+ * them with an earlier state. It also reads the internal tables about machine moves and registrars. Everything goes
+ * through ordinary SQL queries to an agent's API, so it never blocks the agent's writes.
+ */
 import { errorOf, type PatinaClient } from "@patina/api";
 import { AppError, type SqlValue, valueToJson } from "@patina/base";
 import { encodeKey, quoteName, rowsTable, type TableSchema } from "@patina/database";
@@ -6,14 +10,14 @@ import type { Present } from "@patina/backup";
 
 export type Key = readonly SqlValue[];
 
-/** The keys after one, up to another. A missing end is open. */
+/** A range of primary keys, which excludes `after` and includes `upTo`. A missing bound is unlimited. */
 export interface KeyRange {
   readonly after?: Key | undefined;
   readonly upTo?: Key | undefined;
 }
 
 const QUERY_SECONDS_MAX = 120;
-/** Their hashes take 400 KB as text. */
+/** The hashes of this many rows take 400 KB as text. */
 const KEYS_PER_PAGE = 20_000;
 const HASH = "coalesce(_patina_hash, 0)";
 
@@ -22,7 +26,10 @@ export function columnsOf({ columns }: TableSchema): string[] {
   return columns.flatMap(({ name, isGenerated }) => (isGenerated ? [] : [name]));
 }
 
-/** A table with its stamps, under the name that users know. */
+/**
+ * A FROM expression for the underlying table, which includes the timestamp columns. It is aliased to the name that
+ * users know.
+ */
 export function stamped({ name }: TableSchema): string {
   return `${quoteName(rowsTable(name))} AS ${quoteName(name)}`;
 }
@@ -46,7 +53,7 @@ export async function* hashPages(
   } while (after !== undefined);
 }
 
-/** `hashes` is a JSON array. */
+/** Returns the keys of the rows in `range` whose hash is in `hashes`, a JSON array. */
 export async function keysWithHashes(
   client: PatinaClient,
   table: TableSchema,
@@ -67,7 +74,10 @@ function paramsOf({ after = [], upTo = [] }: KeyRange): Key {
   return [...after, ...upTo];
 }
 
-/** The state of each of these rows, in their order. */
+/**
+ * Reads the present state of each key's row, in the order of `keys`. A deleted row has a timestamp but no values, until
+ * its tombstone is purged.
+ */
 export async function presentRows(client: PatinaClient, table: TableSchema, keys: readonly Key[]): Promise<Present[]> {
   const present = keys.map((): Present => ({ values: undefined, stamp: undefined }));
   const listed = keys.map((key, i) => `(${i},${key.map(() => "?").join()})`);
@@ -97,7 +107,7 @@ export async function moveNotes(client: PatinaClient, table: TableSchema): Promi
   return new Map((await selectMoves(client, ["id", "note"], "WHERE tbl = ?", [table.name])) as [string, string][]);
 }
 
-/** When each of these notes was written, in Unix ms. */
+/** When each machine's move note was written, in Unix milliseconds. */
 export async function moveTimes(client: PatinaClient, table: TableSchema): Promise<Map<string, number>> {
   const rows = await selectMoves(client, ["id", "at"], "WHERE tbl = ?", [table.name]);
   return new Map(rows.map(([id, at]) => [String(id), Number(at)]));
@@ -118,13 +128,13 @@ async function selectMoves(
   return selectOwn(client, "_patina_moves", { columns, rest, params });
 }
 
-/** The registrars that have not gone silent. */
+/** The registrars whose leases have not expired. */
 export async function runningRegistrars(client: PatinaClient): Promise<[worker: string, source: string][]> {
   const query = { columns: ["worker", "source"], rest: "WHERE lapsed = 0", params: [] };
   return (await selectOwn(client, "_patina_registrars", query)) as [string, string][];
 }
 
-/** From one of the engine's own tables. */
+/** Queries one of Patina's internal tables. */
 async function selectOwn(
   client: PatinaClient,
   table: string,
@@ -133,7 +143,10 @@ async function selectOwn(
   return select(client, columns, `${rowsTable(table)} ${rest}`, params);
 }
 
-/** JSON cannot tell 1 from 1.0, or a large integer from text. So integers and text travel with a letter before them. */
+/**
+ * Runs a query, and returns values with their exact SQLite types. JSON cannot distinguish 1 from 1.0, or a large
+ * integer from text, so the query prefixes integers with `i` and text with `t`.
+ */
 export async function select(
   client: PatinaClient,
   columns: readonly string[],
@@ -167,5 +180,5 @@ function valueOf(cell: Cell): SqlValue {
   if (Array.isArray(cell)) return Buffer.from(cell);
   if (typeof cell !== "string") return cell;
   if (cell.startsWith("t")) return cell.slice(1);
-  return cell.startsWith("i") ? BigInt(cell.slice(1)) : Number(cell); // An infinity.
+  return cell.startsWith("i") ? BigInt(cell.slice(1)) : Number(cell); // A string without a prefix is an infinity.
 }

@@ -1,6 +1,8 @@
 /**
- * The rows that an undo or a replay writes or leaves alone. They wait in a temporary database, so that a million need little memory,
- * and a killed command leaves no file.
+ * The plan of `patina region undo` or `patina salvage replay`: each row that differs from its wanted, earlier state,
+ * and whether it will be written or left alone. `compare` fills the plan, and `rewrite` carries it out and records any
+ * failures in it. The rows are kept in an unnamed temporary SQLite database, so that a million rows need little memory,
+ * and a killed command leaves no file behind.
  */
 import { type Hlc, must, type SqlValue, valueToJson } from "@patina/base";
 import { Database, type PreparedStatement } from "@patina/sqlite";
@@ -8,6 +10,7 @@ import { decodeKey, encodeKey, isSameValue, type TableSchema } from "@patina/dat
 import { type Action, ACTIONS, type LeftBecause } from "@patina/backup";
 import { columnsOf, type Key } from "./live-rows.js";
 
+/** Either the write that a row needs, or the reason why it is left alone. */
 export type Outcome = Action | LeftBecause;
 
 export interface PlannedRow {
@@ -16,17 +19,19 @@ export interface PlannedRow {
   readonly owner: string | undefined;
   readonly present: readonly SqlValue[] | undefined;
   readonly wanted: readonly SqlValue[] | undefined;
+  /** The agent skips the write if the row has been written after this timestamp. */
   readonly unlessAfter?: Hlc;
   readonly detail?: string;
 }
 
-/** The rows of one table that one worker writes. `owner` is empty for rows without one. */
+/** A count of the rows that one worker has to write in one table. `owner` is empty for rows without an owner. */
 export interface Share {
   readonly table: TableSchema;
   readonly owner: string;
   readonly rows: number;
 }
 
+/** A row that has yet to be written. `seq` is its position in the plan, and `bytes` holds its encoded values. */
 export interface WaitingRow {
   readonly seq: number;
   readonly outcome: Action;
@@ -49,11 +54,11 @@ export interface ShownRow {
 
 export interface Difference {
   readonly counts: readonly { readonly table: string; readonly outcome: Outcome; readonly rows: number }[];
-  /** The first rows of each count. */
+  /** A few example rows for each entry of `counts`. */
   readonly shown: readonly ShownRow[];
-  /** Rows to insert, update or delete. */
+  /** The number of rows to insert, update or delete. */
   readonly changes: number;
-  /** Rows that should have been written, and could not. */
+  /** The number of rows that should have been written, but could not be. */
   readonly unwritten: number;
 }
 
@@ -91,7 +96,7 @@ export class Plan {
     return [...this.#tables.values()].flatMap((table) => count.all(table.name).map((it) => ({ table, ...it })));
   }
 
-  /** The next rows of a share: at least one, if any is left. */
+  /** Returns a share's next batch. If any rows remain, it has at least one, however large. */
   next({ table, owner }: Share, afterSeq: number, rowsMax: number, bytesMax: number): WaitingRow[] {
     const waiting = this.#db.prepare<unknown[], WaitingRow>(
       `SELECT seq, outcome, coalesce(wanted, present) AS bytes, unless_after AS unlessAfter FROM rows
@@ -107,10 +112,12 @@ export class Plan {
     return rows;
   }
 
+  /** Records that a row was not written, and why. */
   leave(seq: number, why: LeftBecause, detail: string | undefined): void {
     this.#db.prepare("UPDATE rows SET outcome = ?, detail = ? WHERE seq = ?").run(why, detail ?? null, seq);
   }
 
+  /** Records that none of a share's rows after `afterSeq` was written, and why. */
   leaveRest({ table, owner }: Share, afterSeq: number, why: LeftBecause, detail: string): void {
     this.#db
       .prepare(`UPDATE rows SET outcome = ?, detail = ? WHERE tbl = ? AND owner = ? AND seq > ? AND ${TO_WRITE}`)

@@ -1,9 +1,11 @@
 /**
- * Gives rows of a running cluster an earlier state: the one path behind `patina region undo` and `patina salvage replay`.
+ * Writes an earlier state of rows back to a running cluster. Both `patina region undo` and `patina salvage replay` use
+ * it. Each row is written by the agent of the worker that owns it:
  *
  *   compare all rows ─► ask every owner whether it would write ─► write in small transactions, each row unless it has a newer write
  *
- * No transaction spans agents. So whatever can be known to fail is found before the first write, and a second run finds only the rest.
+ * No transaction spans agents, so the operation is not atomic. Every foreseeable failure is therefore checked before
+ * the first write, and a second run writes only the rows that remain.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { type PatinaClient, type RewriteAnswer, type RewriteBatch } from "@patina/api";
@@ -15,16 +17,17 @@ import type { LiveCluster } from "./live-cluster.js";
 import { columnsOf } from "./live-rows.js";
 import { type Difference, Plan, type Share, type WaitingRow } from "./plan.js";
 
+/** The choices if a row's owner has no running agent: fail, skip its rows, or let another agent write them. */
 export const ABSENT_OWNERS = ["refuse", "skip", "stand-in"] as const;
 
 export interface RewriteOptions {
-  /** False only shows the difference. */
+  /** False for a dry run, which only reports the difference. */
   readonly mayWrite: boolean;
   /** What to do with rows whose owner has no running agent. */
   readonly absentOwners: (typeof ABSENT_OWNERS)[number];
-  /** Rows to show of each table and outcome. */
+  /** How many example rows to report for each table and outcome. */
   readonly shownMax: number;
-  /** Gets the counts before anything is written. */
+  /** Called with the counts before anything is written. It can throw to cancel. */
   readonly confirm?: (difference: Difference) => Promise<void>;
   readonly say: (message: string) => void;
   readonly onProgress: (rows: number, total: number) => void;
@@ -36,17 +39,20 @@ interface Writer extends Share {
   readonly isStandIn: boolean;
 }
 
-/** Every agent applies every write, so more at once would only keep the region from its other work. */
+/** Every agent has to apply every write, so more concurrent writers would only slow down the region's other work. */
 const WRITERS_AT_ONCE = 4;
 const BATCH_BYTES_MAX = 1 << 20;
-/** Longer than a restarted agent holds its writes back. */
+/** This timeout is longer than the time for which a restarted agent delays its writes. */
 const WRITE_WITHIN_MS = 20_000;
 const ATTEMPTS_MAX = 5;
 const RETRY_AFTER_MS = 1000;
 const PASSING: readonly ErrorCode[] = ["agent-unreachable", "not-ready", "too-many", "store-busy"];
 const NAMED_MAX = 10;
 
-/** Throws only before the first write: `owner-absent`, or an agent's refusal. Later failures are counted in `unwritten`. */
+/**
+ * Throws only before the first write, with `owner-absent` or an agent's error. Later failures are counted in
+ * `unwritten`.
+ */
 export async function rewrite(
   cluster: LiveCluster,
   tables: AsyncIterable<WantedTable> | Iterable<WantedTable>,
@@ -91,7 +97,10 @@ function ownersAbsent(shares: readonly Share[]): AppError {
   });
 }
 
-/** An empty batch meets the same checks as a full one. */
+/**
+ * Tests whether an agent would accept the writes by sending an empty batch, which goes through the same checks as a
+ * full one.
+ */
 async function askWriter(writer: Writer): Promise<void> {
   try {
     await send(writer, []);
@@ -106,13 +115,10 @@ async function writeShare(writer: Writer, plan: Plan, onWritten: (rows: number) 
     const rows = plan.next(writer, afterSeq, REWRITE_ROWS_MAX, BATCH_BYTES_MAX);
     if (rows.length === 0) return;
     const answer = await send(writer, rows).catch((thrown: unknown) => asAppError(thrown));
-    if (answer instanceof AppError)
-      return plan.leaveRest(
-        writer,
-        afterSeq,
-        PASSING.includes(answer.code) ? "owner-absent" : "refused",
-        answer.message,
-      );
+    if (answer instanceof AppError) {
+      const outcome = PASSING.includes(answer.code) ? "owner-absent" : "refused";
+      return plan.leaveRest(writer, afterSeq, outcome, answer.message);
+    }
     for (const { row, why, detail } of answer.left) plan.leave(must(rows[row], "a row of the batch").seq, why, detail);
     afterSeq = must(rows.at(-1), "a row").seq;
     onWritten(rows.length);

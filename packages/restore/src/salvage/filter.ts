@@ -1,19 +1,26 @@
-/** Selects salvaged rows by table, writer and time. */
+/**
+ * Filters saved ("salvaged") rows, which agents set aside when a restore reverted them. With the options of `patina
+ * salvage`, an operator selects rows by table, writer and time, for example to replay everything except the writes of
+ * the worker that made a mistake.
+ */
 import { originNode } from "@patina/base";
 import type { SalvagedRow } from "@patina/database";
 
 export interface SalvageFilters {
   readonly table?: readonly string[];
-  /** Names of workers, or the first digits of node ids. */
+  /** The writers to include, as worker names or prefixes of node ids. */
   readonly origin?: readonly string[];
   readonly exceptOrigin?: readonly string[];
-  /** Milliseconds since 1970. */
+  /** The time range, in Unix milliseconds. It includes `since`, and excludes `until`. */
   readonly since?: number;
   readonly until?: number;
 }
 
 export class RowFilter {
-  /** A forgotten deletion was left out: it may be the mistake, since neither its writer nor its time is known. */
+  /**
+   * True once a deletion with a purged tombstone (`forgotten`) has been skipped. Its writer and time are unknown, so it
+   * could be the very mistake that the filters are meant to exclude.
+   */
   hasUndecided = false;
   readonly #filters: SalvageFilters;
   readonly #workers: ReadonlyMap<string, string>;
@@ -32,30 +39,35 @@ export class RowFilter {
     const { table: tables, origin: only, exceptOrigin = [], since = -Infinity, until = Infinity } = this.#filters;
     this.#origins.add(origin);
     if (tables !== undefined && !tables.includes(table)) return false;
-    if (
-      forgotten === true &&
-      (only !== undefined || exceptOrigin.length > 0 || since > -Infinity || Date.parse(at) >= until)
-    ) {
-      this.hasUndecided = true;
-      return false;
+    if (forgotten === true) {
+      const filtersByWriter = only !== undefined || exceptOrigin.length > 0;
+      if (filtersByWriter || since > -Infinity || Date.parse(at) >= until) {
+        this.hasUndecided = true;
+        return false;
+      }
     }
     if (only !== undefined && !only.some((writer) => this.#isBy(writer, origin))) return false;
-    return (
-      !exceptOrigin.some((writer) => this.#isBy(writer, origin)) && Date.parse(at) >= since && Date.parse(at) < until
-    );
+    if (exceptOrigin.some((writer) => this.#isBy(writer, origin))) return false;
+    return Date.parse(at) >= since && Date.parse(at) < until;
   }
 
   get tables(): readonly string[] {
     return this.#filters.table ?? [];
   }
 
-  /** The writers in the filters that neither the cluster nor any row so far knows. */
+  /**
+   * The writers in the filters that match neither a node of the cluster nor any row seen so far. They are probably
+   * typos.
+   */
   get unknownWriters(): string[] {
     const { origin: only = [], exceptOrigin = [] } = this.#filters;
     return [...only, ...exceptOrigin].filter((writer) => ![...this.#origins].some((it) => this.#isBy(writer, it)));
   }
 
-  /** A name such as `a1` could also begin a node id, and then means the worker. */
+  /**
+   * Whether a row's origin matches a writer. If a name such as `a1` is both a worker and a prefix of a node id, it
+   * means the worker.
+   */
   #isBy(writer: string, origin: string): boolean {
     return this.#names.has(writer) ? this.#workers.get(originNode(origin)) === writer : origin.startsWith(writer);
   }

@@ -1,4 +1,8 @@
-/** Counts salvaged rows, and writes them again. Members save the same rows, so a temporary database keeps one of each. */
+/**
+ * Counts and replays saved ("salvaged") rows, for `patina salvage`. When a restore reverts writes, each agent saves the
+ * affected rows in a file, and a replay writes them to the running cluster again. Most rows are in several agents'
+ * files, so they are first deduplicated in a temporary database.
+ */
 import { toValues } from "@patina/api";
 import { AppError, originNode } from "@patina/base";
 import type { MoveNote } from "@patina/endpoints";
@@ -31,13 +35,19 @@ export interface Replay extends RewriteOptions {
 }
 
 export interface Replayed extends Difference {
-  /** The different rows that passed the filter. */
+  /** The number of distinct rows that matched the filter. */
   readonly rows: number;
-  /** The files that have nothing more to give: each row is in the cluster, or has lost to a newer write. */
+  /**
+   * The files that are no longer needed, because each of their rows is in the cluster or has been superseded by a newer
+   * write.
+   */
   readonly finished: readonly Source[];
 }
 
-/** A row returns from its copy before its move is closed, and within this time after that was decided. */
+/**
+ * A restore can recreate a moved machine's row from the copy in its move note. That write happens before the move is
+ * closed, and within this time after the note's `copied`.
+ */
 const COPIED_WITHIN_MS = 30_000;
 
 export async function countSalvage(sources: readonly Source[], filter: RowFilter): Promise<SalvageCount[]> {
@@ -72,10 +82,11 @@ export async function replaySalvage(replay: Replay): Promise<Replayed> {
   }
 }
 
-/** Keeps the latest state of each row, and returns the files of which the filter left nothing out. */
+/** Loads the latest saved state of each row into `db`. Returns the files from which the filter excluded nothing. */
 async function gather(db: Database, cluster: LiveCluster, { sources, filter, say }: Replay): Promise<Source[]> {
   db.exec("BEGIN; CREATE TABLE rows (tbl, key, epoch, at, version, row, PRIMARY KEY (tbl, key))");
-  // Files of earlier releases have no epoch. Then the time alone decides.
+  // The state with the highest epoch, time and version wins. Files of earlier releases have no epoch, so it is then
+  // ignored.
   const add = db.prepare(`INSERT INTO rows VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
     SET epoch = excluded.epoch, at = excluded.at, version = excluded.version, row = excluded.row
     WHERE (coalesce(excluded.epoch - epoch, 0), excluded.at, excluded.version) >= (0, at, version)`);
@@ -112,6 +123,9 @@ async function gather(db: Database, cluster: LiveCluster, { sources, filter, say
   );
 }
 
+/**
+ * Passes each matching row to `take`, reading identical files only once. Returns the files in which every row matched.
+ */
 async function readAll(
   sources: readonly Source[],
   filter: RowFilter,
@@ -130,7 +144,10 @@ async function readAll(
   return sources.filter((source) => isWhole.get(idOf(source)) === true);
 }
 
-/** Without its note, a machine that has moved away since would be written again. */
+/**
+ * Rejects rows that are older than the region's notes about moves between regions. Without its note, a machine that has
+ * since moved away would be written again, and so listed twice.
+ */
 async function checkMovesKnown(db: Database, { name, reader, schema }: LiveCluster, replay: Replay): Promise<void> {
   if (replay.ignoresOldMoves === true) return;
   const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
@@ -154,13 +171,16 @@ async function wantedOf(db: Database, { name, reader }: LiveCluster, table: Tabl
   const salvagedMs = db.prepare<[string, string], number>("SELECT at FROM rows WHERE tbl = ? AND key = ?").pluck();
   const isLaterMove = (id: string, text: string): boolean => {
     const { state, region, life = 0 } = JSON.parse(text) as MoveNote;
-    // A note that names its own region has freed the id, after the machine had moved away and ended.
+    // A note that names this region itself has released the id, after the machine had moved away and been deleted.
     return state === "gone" || (region === name && life > (salvagedMs.get(table.name, JSON.stringify([id])) ?? life));
   };
   return { table, rows: latestRows(db, table, copies), actions: ACTIONS, mayHandOver: true, isLaterMove };
 }
 
-/** `copies`: when a restore wrote a row from the copy of its move. That write is late, but its values are older than the salvaged ones. */
+/**
+ * Yields a table's saved rows. `copies` says when a restore recreated a row from its move note. Such a write is recent
+ * but has older values than the saved row, so the replay may overwrite it.
+ */
 function* latestRows(db: Database, table: TableSchema, copies: ReadonlyMap<string, number>): Generator<WantedRow> {
   for (const text of db.prepare<[string], string>("SELECT row FROM rows WHERE tbl = ?").pluck().iterate(table.name)) {
     const { values: json, deleted, at, epoch } = JSON.parse(text) as SalvagedRow;

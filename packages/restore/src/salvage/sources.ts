@@ -1,4 +1,8 @@
-/** Reads salvage files, on this host or through the agents that have them. */
+/**
+ * Lists and reads salvage files for `patina salvage`. An agent writes such a file when a restore reverts some of its
+ * rows, with one row per line as JSON. A file is either read from the workstation's disk, or downloaded from the agent
+ * that has it.
+ */
 import { createReadStream } from "node:fs";
 import { deadlineSignal, errorOf, linesOf, type SalvageFile } from "@patina/api";
 import { authorizedFetch, PatinaClient } from "@patina/api/client";
@@ -16,9 +20,9 @@ export interface HeldFile extends SalvageFile {
 /** A path on this host, or an agent's file. */
 export type Source = string | HeldFile;
 
-/** JSON needs up to six bytes for one byte of a row. */
+/** The longest accepted line. JSON can need six bytes for each byte of a row. */
 const LINE_BYTES_MAX = 8 << 20;
-/** The agent reads each new file once, for its id. */
+/** Listing can be slow, because the agent has to read each new file once to compute its id. */
 const LIST_WITHIN_MS = 30_000;
 const READ_WITHIN_MS = 3_600_000;
 const HINT = "Give salvage files as agents wrote them, or give --region and no file.";
@@ -33,7 +37,10 @@ const salvagedRow = z.object({
   at: z.string().refine((text) => Date.parse(text) >= 0),
 });
 
-/** `silent` names the agents that could not be asked, with the reason. Throws an agent's refusal of the caller. */
+/**
+ * Lists the agents' files. `silent` has a message for each unreachable agent. Throws if an agent rejects the
+ * credential.
+ */
 export async function heldFiles(agents: readonly FleetAgent[]): Promise<{ files: HeldFile[]; silent: string[] }> {
   const silent: string[] = [];
   const lists = await mapLimited(agents, async (agent) => {
@@ -54,7 +61,7 @@ export async function dismissFile({ agent, id }: HeldFile): Promise<void> {
   await new PatinaClient(agent.api).call(API.dismissSalvage, { path: { id } });
 }
 
-/** Throws `bad-request` with the place of a line that is not a salvaged row. */
+/** Yields a file's rows. Throws `bad-request`, with the file and line number, for a line that is not a saved row. */
 export async function* rowsOf(source: Source): AsyncGenerator<SalvagedRow> {
   const name = typeof source === "string" ? source : `${source.agent.name}:${source.path}`;
   let line = 0;

@@ -1,9 +1,14 @@
-/** Decides from a survey whether a store's older keys may be retired. */
+/**
+ * Finds the hosts that still depend on an old encryption key of the object store. A key rotation checks this before it
+ * retires the old keys, because those hosts would lose access to their checkpoints. The input is a survey of the
+ * fleet's agents (see `survey.ts`).
+ */
 import type { Survey } from "./survey.js";
 
 /**
- * Returns a line for each host that has, or may have, only older keys. `ids` are those of the key file, the current one first.
- * `isNamed`: the fleet names this store. A fleet with another store has no say.
+ * Returns a line for each host that has, or may have, only older keys. `ids` are the keys in the key file, with the
+ * current key first. `isNamed` says whether the fleet is configured with this store. A fleet that uses neither the
+ * store nor any of the keys is unaffected.
  */
 export function keyUsers({ running, silent }: Survey, ids: readonly string[], isNamed: boolean): string[] {
   const [current = ""] = ids;

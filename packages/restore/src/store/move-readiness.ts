@@ -1,22 +1,31 @@
-/** Decides whether a move may begin or go on, from what the stores and the agents show. */
+/**
+ * The preconditions of `patina fleet move-store`, which moves a fleet's checkpoints to another object store. One
+ * function checks the destination, and the other checks the agents. Each returns the error that should stop the move,
+ * or undefined if it may begin or continue.
+ */
 import { AppError } from "@patina/base";
 import type { Arrival } from "@patina/checkpoint";
 import type { Survey } from "./survey.js";
 
 export interface Destination {
   readonly url: string;
+  /** The destination's record of a move into it: whether one has begun or is done, and from which store. */
   readonly arrival: Arrival;
   readonly hasCheckpoints: boolean;
 }
 
-/** Two histories in one store could not be told apart, so a move needs an unused one, or its own unfinished copy. */
+/**
+ * The destination must be unused, or hold this same move's copy, because two histories in one store could not be told
+ * apart. `isCommitted` says whether the old store, `from`, already has its move record.
+ */
 export function whyUnfit(
   { url, arrival, hasCheckpoints }: Destination,
   from: string,
   isMarked: boolean,
 ): AppError | undefined {
-  const isOwn = arrival.from === from && (arrival.state === "begun" || isMarked);
-  if (isOwn || (arrival.state === "none" && !hasCheckpoints && !isMarked)) return undefined;
+  const isSameMove = arrival.from === from && (arrival.state === "begun" || isMarked);
+  const isUnused = arrival.state === "none" && !hasCheckpoints;
+  if (isSameMove || (isUnused && !isMarked)) return undefined;
   const what = isMarked ? `has no copy of ${from}, although the mark there names it` : "is in use already";
   return new AppError("store-differs", `${url} ${what}`, {
     hint: isMarked
@@ -25,7 +34,10 @@ export function whyUnfit(
   });
 }
 
-/** Agents that would go on with the former store unnoticed. Hosts that are down meet its mark when they start. */
+/**
+ * Rejects the move if an agent might keep using the old store unnoticed. Hosts that are known to be down are no
+ * obstacle, because they find the move record when they start.
+ */
 export function whyNotReady({ running, silent }: Survey, isForced: boolean): AppError | undefined {
   const earlier = running.filter(({ keys }) => keys === undefined).map(({ name }) => name);
   if (earlier.length > 0) {

@@ -1,6 +1,10 @@
 /**
- * Moves a running fleet to another store or key. One write decides: the mark in the former store. Before it, the fleet has not changed.
- * After it, nobody opens the former store, and the same request finishes the work. The stores themselves show how far a run has come.
+ * Implements `patina fleet move-store`, which moves a running fleet's checkpoints to another object store or key.
+ * `fillNewStore` copies them, and `switchAgents` then points the agents at the new store.
+ *
+ * A single write commits the move: the move record in the old store. Before it, the fleet is unchanged. After it,
+ * nobody uses the old store, and repeating the command finishes the work. The command keeps no state of its own,
+ * because the move record and the new store's "arrival" record show how far it has come.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
@@ -31,7 +35,7 @@ import { whyNotReady, whyUnfit } from "./move-readiness.js";
 import { openStore } from "@patina/backup";
 import { type RunningHost, surveyFleet } from "./survey.js";
 
-/** The agent asks two stores meanwhile. */
+/** The timeout is long, because the agent contacts both stores before it responds. */
 const STEP_WITHIN_MS = 60_000;
 const OPEN = { wallMs: () => systemNow().wallMs };
 
@@ -44,10 +48,11 @@ export interface MoveStore {
   readonly fleet: Fleet;
   readonly from: StoreAccess;
   readonly to: StoreAccess;
-  /** Regions that the fleet has had. Their checkpoints move too. */
+  /** The fleet's retired regions, whose checkpoints are moved too. */
   readonly retired: readonly string[];
+  /** Returns the CAs and nodes that prove that a cluster's checkpoints belong to this fleet. */
   readonly claimantOf: (cluster: string) => Claimant;
-  /** Leaves hosts behind that may run, but do not answer. */
+  /** Proceeds without the hosts that are not responding but may be running. */
   readonly isForced: boolean;
   readonly say: (message: string) => void;
   readonly onProgress?: (done: number, total: number) => void;
@@ -59,7 +64,10 @@ export interface LeftBehind {
   readonly isRunning: boolean;
 }
 
-/** Ends with a new store that has everything, and agents that wait for `switchAgents`. Undefined if an earlier run has come so far. */
+/**
+ * Copies everything to the new store, and commits the move. The agents then pause their checkpoints until
+ * `switchAgents`. Returns undefined if an earlier run has already done this.
+ */
 export async function fillNewStore(move: MoveStore): Promise<Copied | undefined> {
   const { fleet, from, to, say } = move;
   const [former, next] = [openObjectStore(from.url, OPEN), openObjectStore(to.url, OPEN)];
@@ -79,18 +87,19 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
     await refuseForeign(move, source, running);
     await refuseSameStore(former, next);
     await recordArrival(next, "begun", former.url);
-    await checkAccess(running, to, target); // Wrong credentials should not cost a whole copy.
+    await checkAccess(running, to, target); // Find wrong credentials before spending time on the copy.
     say(`copying ${former.url} to ${next.url}`);
     await copy.pass(move.onProgress);
     say("reading each cluster's newest checkpoint from the new store");
     await refuseDamaged(move, await openStore({ store: to.url, ring: to.ring }));
-    await copy.pass(); // Checkpoints pause for the last pass, so little should be left for it.
+    await copy.pass(); // Catch up now, so that the final pass, during which checkpoints pause, is short.
     say("checking each agent's access");
     await checkAccess(await readyAgents(move, source), to, target);
   }
   say(`marking ${former.url} as moved`);
   await markMoved(former, next.url);
-  // An agent that does not pause loses only its next deltas, whose rows the members have. `switchAgents` reports it.
+  // Errors are ignored here. An agent that fails to pause loses only its next deltas, whose rows the members still
+  // have, and `switchAgents` reports it.
   await mapLimited((await surveyFleet(fleet)).running, async (host) => step(host, "pause", to).catch(asAppError));
   say("copying the last checkpoints");
   await copy.pass();
@@ -98,7 +107,7 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
   return copy.copied;
 }
 
-/** Also for hosts that were absent from an earlier run. */
+/** Points every running agent at the new store. It can be repeated for hosts that were down during an earlier run. */
 export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ switched: number; left: LeftBehind[] }> {
   const { running, silent } = await surveyFleet(fleet);
   const behind = running.filter(({ store }) => store !== undefined && store !== to.url);
@@ -112,7 +121,10 @@ export async function switchAgents(fleet: Fleet, to: StoreAccess): Promise<{ swi
   return { switched: behind.length - failed.flat().length, left: [...failed.flat(), ...absent] };
 }
 
-/** An expiry rule may have taken the record before an absent host returns. */
+/**
+ * Rewrites the record that the move is done, if it is missing. A bucket's expiry rule may have deleted it before an
+ * absent host returns.
+ */
 async function restoreDoneRecord(next: ObjectStore): Promise<void> {
   const [arrival, mark] = [await arrivalAt(next), await markOf(next)];
   if (mark !== undefined) throw movedError(next, mark);
@@ -131,7 +143,10 @@ async function restoreDoneRecord(next: ObjectStore): Promise<void> {
   await recordArrival(next, "done", arrival.from ?? "");
 }
 
-/** Throws unless all running agents can switch, and use the store that is copied. */
+/**
+ * Returns the running agents that have a store. Throws unless all of them can switch, and are using the store that is
+ * being copied.
+ */
 async function readyAgents({ fleet, from, isForced }: MoveStore, source: ObjectStore): Promise<RunningHost[]> {
   const survey = await surveyFleet(fleet);
   const notReady = whyNotReady(survey, isForced);
@@ -150,7 +165,10 @@ async function readyAgents({ fleet, from, isForced }: MoveStore, source: ObjectS
   return running;
 }
 
-/** The mark stops every cluster in the store, so all must be this fleet's. */
+/**
+ * Checks that every cluster in the old store belongs to this fleet, because the move record stops the checkpoints of
+ * all of them.
+ */
 async function refuseForeign(move: MoveStore, source: ObjectStore, running: readonly RunningHost[]): Promise<void> {
   for (const cluster of (await listAllCheckpoints(source)).keys()) {
     if (move.retired.includes(cluster)) continue;
@@ -170,7 +188,7 @@ async function refuseForeign(move: MoveStore, source: ObjectStore, running: read
   }
 }
 
-/** Two URLs of one empty store look like two stores. */
+/** Detects two URLs for the same empty store, by writing an object through one and looking for it through the other. */
 async function refuseSameStore(former: ObjectStore, next: ObjectStore): Promise<void> {
   if (await hasCheckpoints(former)) return;
   const key = `moves/probe-${Buffer.from(newBytes(8)).toString("hex")}.json`;

@@ -1,4 +1,8 @@
-/** Asks every agent of a fleet for its store and its keys, also those that only their members know, such as enrolled hosts. */
+/**
+ * Asks every agent of a fleet which object store and which encryption keys it uses. Moving to another store and
+ * rotating a key both rely on this survey, so that no host is left behind. It includes agents that the operator's files
+ * do not list, such as enrolled hosts, which it finds through their peers.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
@@ -17,15 +21,15 @@ const ANSWER_WITHIN_MS = 10_000;
 export interface RunningHost extends FleetAgent {
   readonly cluster: string;
   readonly node: string;
-  /** Undefined without one. */
+  /** The URL of the agent's object store, if it has one. */
   readonly store: string | undefined;
-  /** The ids in its key file. Undefined at an agent of 0.2.0 or older. */
+  /** The ids of the keys in the agent's key file. Agents of 0.2.0 or earlier do not report them. */
   readonly keys: readonly string[] | undefined;
 }
 
 export interface SilentHost extends FleetAgent {
   readonly cluster: string;
-  /** Members hear it, although the command does not. */
+  /** True if other members can reach the host, although this command cannot. */
   readonly isAlive: boolean;
   readonly reason: string;
 }
@@ -44,14 +48,15 @@ export async function surveyFleet(fleet: Fleet): Promise<Survey> {
 }
 
 async function surveyCluster(listed: readonly FleetAgent[], cluster: string): Promise<Survey> {
-  /** By URL, whether any member hears it. */
+  /** The URLs of the members that agents have listed, each with whether any agent considers it alive. */
   const heard = new Map<string, boolean>();
   const askAll = async (agents: readonly FleetAgent[]) => mapLimited(agents, async (it) => ask(it, cluster, heard));
   const first = await askAll(listed);
   const unlisted = [...heard.keys()].filter((api) => listed.every((agent) => agent.api !== api));
   for (const api of unlisted) learnApi(api, cluster);
   const all = [...first, ...(await askAll(unlisted.map((api) => ({ name: new URL(api).host, api }))))];
-  // The list may have another URL of an agent than its members have.
+  // An agent may have been asked twice, if the operator and its peers know it by different URLs. Keep the first
+  // response.
   const byNode = new Map(all.toReversed().flatMap((it) => ("node" in it ? [[it.node, it] as const] : [])));
   return {
     running: [...byNode.values()].reverse(),

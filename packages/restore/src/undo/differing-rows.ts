@@ -1,6 +1,8 @@
 /**
- * Finds the rows that differ between a checkpoint and the running region. Each row stores a hash of its key, stamp and values, so the
- * agent sends only these, many in one value, and then the keys of the few that the checkpoint lacks.
+ * Finds the rows that differ between a checkpoint and the running region, for `patina region undo`, without downloading
+ * whole tables. Each row stores a hash of its key, timestamp and values. The agent first sends only these hashes, in
+ * large pages, and they are compared with the restored checkpoint (`db`). It then sends the keys of the few rows whose
+ * hashes the checkpoint lacks.
  */
 import type { PatinaClient } from "@patina/api/client";
 import type { SqlValue } from "@patina/base";
@@ -11,10 +13,16 @@ import type { Bounds } from "@patina/backup";
 import { columnsOf, hashPages, type KeyRange, keysWithHashes, stamped } from "../rewrite/live-rows.js";
 import type { SelectedTable } from "./selection.js";
 
-/** A row that was written around the engine has no hash. It gets another value on each side, so that it always differs. */
+/**
+ * A row that was written directly to the SQLite file has no hash. It gets 1 here and 0 at the agent, so that it always
+ * counts as different.
+ */
 const PAST_HASH = "coalesce(_patina_hash, 1)";
 
-/** The past state of each selected row, unless both sides have it with the same hash. Read it to its end before the next call. */
+/**
+ * Returns the checkpoint's state of each selected row that differs. Consume the result before the next call, which
+ * reuses the temporary tables.
+ */
 export async function differingRows(
   reader: PatinaClient,
   db: Database,
@@ -39,7 +47,10 @@ export async function differingRows(
   return pastRows(db, selected, bounds);
 }
 
-/** Notes the keys whose hashes only the checkpoint has. Returns the hashes that only the region has, by page. */
+/**
+ * Adds the keys whose hashes only the checkpoint has to `_patina_differing`. Returns the hashes that only the region
+ * has, by page.
+ */
 function compareHashes(db: Database, { table, where }: SelectedTable): [page: number, hashes: string][] {
   try {
     const past = `FROM ${stamped(table)} WHERE ${where.past}`;
@@ -67,7 +78,11 @@ function* pastRows(db: Database, { table, pastTable }: SelectedTable, bounds: Bo
   }
 }
 
-/** A write that the checkpoint has is not one that it lacks. Such a row differs because a drop has erased a column, which changes no stamp. */
+/**
+ * `bounds.earlier` protects writes that precede the requested time but are missing from the checkpoint. This narrows it
+ * so that it does not cover the checkpoint's own write of the row. Such a row can still differ, because dropping a
+ * column erases values without changing timestamps.
+ */
 function beyond(pastHlc: SqlValue | undefined, bounds: Bounds): Bounds {
   const { earlier } = bounds;
   if (earlier === undefined || typeof pastHlc !== "bigint" || pastHlc <= earlier.after) return bounds;

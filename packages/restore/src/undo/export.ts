@@ -1,4 +1,8 @@
-/** Writes a checkpoint as a plain SQLite file: the schema's tables, indexes and views, without stamps, members or tokens. */
+/**
+ * Implements `patina checkpoint export`, which writes a checkpoint as a plain SQLite file that any tool can open. The
+ * file has the schema's tables, indexes and views, but none of Patina's internal data, such as timestamps, members or
+ * tokens.
+ */
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { AppError, messageOf } from "@patina/base";
@@ -18,7 +22,7 @@ export interface Export {
   readonly at: string;
   readonly file: string;
   readonly mayReplace: boolean;
-  /** An older checkpoint is tried next. */
+  /** Called for each damaged checkpoint, before an older one is tried. */
   readonly onDamaged: (damaged: Damaged) => void;
 }
 
@@ -30,7 +34,10 @@ export interface Exported {
   readonly rows: Readonly<Record<string, number>>;
 }
 
-/** The file is complete or unchanged, whenever this ends. Throws `file-exists`, `store-failed`, and like `openPast`. */
+/**
+ * Writes the file atomically, so it is either complete or unchanged after an interruption. Throws `file-exists`,
+ * `store-failed`, or the errors of `openPast`.
+ */
 export async function exportCheckpoint(request: Export): Promise<Exported> {
   const { url, keyFile, cluster, at, file, mayReplace, onDamaged } = request;
   assertFree(file, mayReplace);
@@ -56,7 +63,7 @@ export async function exportCheckpoint(request: Export): Promise<Exported> {
 }
 
 function assertFree(file: string, mayReplace: boolean): void {
-  // SQLite would apply the log of the old database to the new one.
+  // If a leftover log exists, SQLite would apply it to the new database.
   const log = [`${file}-wal`, `${file}-journal`].find((path) => existsSync(path));
   if (log !== undefined)
     throw new AppError("file-exists", `${log} exists, so a program may be using ${file}`, {

@@ -1,4 +1,8 @@
-/** Opens an earlier state of a cluster on this host, for an export or an undo. It is the state that a restore would give. */
+/**
+ * Restores a checkpoint into a temporary SQLite database on the workstation, and opens it. `patina checkpoint export`
+ * and `patina region undo` read a cluster's earlier rows from it. The data is the same that a real restore would
+ * produce.
+ */
 import { rmSync } from "node:fs";
 import type { Manifest } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
@@ -7,10 +11,15 @@ import { readOnly, testRestorePrefix } from "../procedures/checkpoint-store.js";
 import { type RestoreState, tipOf, withRestoredState } from "@patina/backup";
 
 export interface Past {
-  /** Of the most complete branch, if several were merged. */
+  /**
+   * The checkpoint's manifest. If several branches of checkpoints were merged, it is that of the most complete branch.
+   */
   readonly manifest: Manifest;
   readonly schema: Schema;
-  /** Close it after use. Its file has no name any more, so it goes with the process. */
+  /**
+   * The open database, which the caller must close. Its file is already unlinked, so nothing is left behind if the
+   * process is killed.
+   */
   readonly db: Database;
 }
 

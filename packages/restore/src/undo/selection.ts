@@ -1,19 +1,23 @@
-/** Decides which tables an undo looks at, given the schemas of then and now, `--table` and `--where`. */
+/**
+ * Decides which tables `patina region undo` compares with a checkpoint, according to `--table` and `--where`. The
+ * schema may have changed since the checkpoint was taken. A table can be undone only if it exists in both the past and
+ * the present schema with the same primary key, and the condition is valid in at least one of them.
+ */
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { quoteName, type Schema, type TableSchema } from "@patina/database";
 
 export interface Selection {
-  /** Default: all. */
+  /** The tables to undo. By default, all tables are selected. */
   readonly tables?: readonly string[] | undefined;
-  /** Selects the rows that matched it then, or match it now. */
+  /** An SQL condition. It selects the rows that match either in the checkpoint or now. */
   readonly where?: string | undefined;
 }
 
 export interface SelectedTable {
   readonly table: TableSchema;
   readonly pastTable: TableSchema;
-  /** SQL for each side. It is false where the condition names a column that only the other side has. */
+  /** The condition for each schema. It is `0` (false) for a schema that lacks a column which the condition uses. */
   readonly where: { readonly past: string; readonly present: string };
 }
 
@@ -27,7 +31,7 @@ const ADD_AGAIN = "Add it again with `patina schema apply FILE --region REGION`,
 
 type Schemas = Readonly<Record<"past" | "present", Schema>>;
 
-/** Throws `table-unknown` or `bad-request` if a named table, or every table, cannot be undone. */
+/** Throws `table-unknown` or `bad-request` if an explicitly named table cannot be undone, or if no table can. */
 export function selectTables(schemas: Schemas, { tables: named, where = "1" }: Selection): Selected {
   const known = [...new Set([...schemas.present.tables, ...schemas.past.tables].map(({ name }) => name))];
   const spelled = named?.map((name) => known.find((it) => it.toLowerCase() === name.toLowerCase()) ?? name);
@@ -75,7 +79,10 @@ function incomparable(
       );
 }
 
-/** By table, why the condition does not compile. Trying it with and without parentheses shows that it is one whole expression. */
+/**
+ * Returns the error for each table on which the condition does not compile. Compiling it both with and without
+ * parentheses proves that it is a single expression, unlike `1) OR (1`.
+ */
 function errorsOf(schema: Schema, where: string): Map<string, string> {
   const errors = new Map<string, string>();
   const empty = new Database(":memory:").exec(schema.sql);

@@ -1,4 +1,8 @@
-/** Takes rows of a running region back to their state in a checkpoint, with ordinary writes. Nothing restarts. */
+/**
+ * Implements `patina region undo`, which reverts rows of a running region to their state in a checkpoint. It restores
+ * the checkpoint on the workstation, finds the rows that differ, and has `rewrite` write their old values back. Unlike
+ * a restore, it uses ordinary writes, so no agent restarts, and it can be limited to some tables or rows.
+ */
 import { AppError, type Hlc, hlcToMs } from "@patina/base";
 import { type Damaged, listedOnce, type Manifest, readManifest } from "@patina/checkpoint";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
@@ -23,11 +27,11 @@ export interface Undo extends Selection, Rules, RewriteOptions {
   readonly region: string;
   /** A time in ISO 8601, a checkpoint id, or `latest`. */
   readonly to: string;
-  /** Later writes stay. Default: the start of the command. */
+  /** Writes made after this time are kept. It defaults to the start of the command. */
   readonly untilMs: number | undefined;
   /** The operator knows that no selected machine has moved between regions, although the region may have forgotten moves. */
   readonly ignoresOldMoves: boolean;
-  /** Where this host notes undos that have not finished. */
+  /** The directory in which the workstation records unfinished undos. */
   readonly notesDir: string;
 }
 
@@ -42,7 +46,8 @@ export interface Undone extends Difference {
 /** Throws only before the first write. */
 export async function undoRegion(undo: Undo): Promise<Undone> {
   const { fleet, region, to, untilMs, mayWrite, say } = undo;
-  agentsOf(fleet, region); // The global tier's rows are computed, and cannot be undone.
+  // Throws unless this is a region. The global tier's rows are derived, so they cannot be undone.
+  agentsOf(fleet, region);
   const cluster = await openLiveCluster(fleet, region);
   const objects = listedOnce(await openFleetStore(fleet, region), region);
   await refuseFutureTime(objects, to);
@@ -57,7 +62,8 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   else if (mayWrite) unfinished.note(began);
 
   let past: Past | undefined;
-  let hasEnded = unfinished.began === undefined; // A first attempt that is refused has begun nothing.
+  // If a first attempt throws, it has written nothing, so there is nothing to resume.
+  let hasEnded = unfinished.began === undefined;
   try {
     say(`reading checkpoint ${id}`);
     past = await openPast({ objects, cluster: region, which: to, onDamaged: refuseDamaged });
@@ -73,7 +79,7 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   }
 }
 
-/** An older checkpoint would undo more than was asked for. */
+/** An undo never falls back to an older checkpoint, because that would revert more than the operator asked for. */
 function refuseDamaged({ checkpoint, reason }: Damaged): never {
   throw new AppError("checkpoint-damaged", `${checkpoint} is damaged: ${reason}`, {
     hint: "Nothing was changed. Name an earlier one: `patina checkpoint list`.",
@@ -84,9 +90,14 @@ function timeOf(hlc: Hlc): string {
   return new Date(hlcToMs(hlc)).toISOString();
 }
 
+/**
+ * If `to` is a time, the checkpoint is somewhat older than that. Returns the range of timestamps before `to`, whose
+ * writes must be kept although the checkpoint lacks them.
+ */
 function earlierThan(to: string, { id, generation, hlc }: Manifest, cluster: LiveCluster): Bounds["earlier"] {
   if (to === id || to === "latest") return undefined;
-  // A rollback brings old stamps back, so after one an old stamp does not show that the row was like this at that time.
+  // A rollback brings old timestamps back. After one, an old timestamp does not prove that the row had this state at
+  // the requested time.
   return { after: generation === cluster.generation ? 0n : BigInt(hlc), upTo: endOfMs(Date.parse(to) - 1) };
 }
 
@@ -111,7 +122,10 @@ async function* wantedTables(
   }
 }
 
-/** Without its note, a machine that has moved away looks deleted, and one that has arrived looks created. */
+/**
+ * Rejects a checkpoint that is older than the region's notes about moves between regions. Without its note, a machine
+ * that has moved away looks deleted, and one that has arrived looks newly created.
+ */
 async function checkMovesKnown({ name, reader }: LiveCluster, { manifest }: Past, undo: Undo): Promise<void> {
   if (undo.ignoresOldMoves || undo.actions.every((action) => action === "update")) return;
   const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
@@ -123,7 +137,7 @@ async function checkMovesKnown({ name, reader }: LiveCluster, { manifest }: Past
   undo.say(`${why}. ${hint}`);
 }
 
-/** Checkpoints of the first release have no such table. */
+/** Reads the checkpoint's move notes by machine id. Checkpoints of the first release have no such table. */
 function moveNotesIn(db: Database, { name }: TableSchema): Map<string, string> {
   const notes = rowsTable("_patina_moves");
   if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(notes) === undefined) return new Map();

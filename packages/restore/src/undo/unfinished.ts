@@ -1,4 +1,8 @@
-/** Remembers when an undo began, until it has finished. A second attempt would otherwise also undo the writes since the first. */
+/**
+ * Remembers when a `patina region undo` began, in a file on the workstation, until it has finished. An undo reverts the
+ * writes made up to its start. If it is interrupted and run again, it must use the original start time, or it would
+ * also revert the good writes made between the two attempts.
+ */
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -6,12 +10,12 @@ import { type Hlc, messageOf } from "@patina/base";
 import { makeDirectoryDurably, removeDurably, writeDurably } from "@patina/system";
 
 export class UnfinishedUndo {
-  /** Undefined if this is the first attempt. */
+  /** When the first attempt began, or undefined if this is the first attempt. */
   readonly began: Hlc | undefined;
   readonly #path: string;
   readonly #say: (message: string) => void;
 
-  /** Attempts with an equal `what` are the same undo. */
+  /** Attempts count as the same undo if their `identity` is equal as JSON. */
   constructor(dir: string, what: unknown, say: (message: string) => void) {
     this.#path = join(dir, createHash("sha256").update(JSON.stringify(what)).digest("hex"));
     this.#say = say;
@@ -19,7 +23,9 @@ export class UnfinishedUndo {
     this.began = /^\d+$/.test(text) ? BigInt(text) : undefined;
   }
 
-  /** A home directory that cannot be written must not prevent a recovery. */
+  /**
+   * Saves the start time. A failure is only reported, because an unwritable home directory must not prevent a recovery.
+   */
   note(began: Hlc): void {
     try {
       makeDirectoryDurably(dirname(this.#path));

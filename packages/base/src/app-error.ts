@@ -1,4 +1,7 @@
-/** The error that callers of Patina see: a stable code, the cause, and a hint that says what to do. */
+/**
+ * Defines `AppError`, the error that users of Patina's API and command line see. It has a stable code for clients to
+ * match on (see `error-codes.ts`), a message that states the cause, and a hint that says what to do.
+ */
 import type { ErrorCode } from "./error-codes.js";
 
 export interface AppErrorOptions {
@@ -23,13 +26,16 @@ export class AppError extends Error {
   }
 }
 
-/** The message of any thrown value. A connection to a name with several addresses fails with one error for each, and no message. */
+/**
+ * Returns the message of any thrown value. When a connection to a host name with several addresses fails, Node throws
+ * an `AggregateError` with an empty message, so the messages of its inner errors are joined instead.
+ */
 export function messageOf(thrown: unknown): string {
   if (thrown instanceof AggregateError && thrown.message === "") return thrown.errors.map(messageOf).join(", ");
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
-/** The thrown value as an `AppError`. Other values get `code` and become its cause. */
+/** Returns an `AppError` unchanged, and wraps any other thrown value in a new `AppError` with the given code. */
 export function asAppError(thrown: unknown, code: ErrorCode = "internal"): AppError {
   return thrown instanceof AppError ? thrown : new AppError(code, messageOf(thrown), { cause: thrown });
 }

@@ -1,5 +1,6 @@
 /**
- * Invariants. They are checked in production, too: a broken one is a bug here, and a crash is safer than continuing.
+ * Helpers that check the code's invariants. The checks also run in production, because a broken invariant means a bug
+ * in Patina, and crashing is safer than continuing with a wrong state.
  */
 
 /** Throws if `condition` is false. `what` names the broken invariant for readers of the log. */
@@ -7,7 +8,7 @@ export function assert(condition: boolean, what: string): asserts condition {
   if (!condition) throw new Error(`invariant broken: ${what}`);
 }
 
-/** Returns a value that must exist. For cases where its absence would be a bug, never for external input. */
+/** Returns the value, or throws if it is missing. Use this only where that would be a bug, never for external input. */
 export function must<T>(value: T | undefined | null, what: string): T {
   assert(value !== undefined && value !== null, what);
   return value;

@@ -1,12 +1,14 @@
 /**
- * Byte writer and reader for all frames, datagrams and changes. Integers are LEB128 varints unless a fixed width is
- * named. A reader trusts no length: anything that does not fit throws `MalformedError`. Decoders of external input turn
- * that into a refusal without any change of state.
+ * A binary writer and reader, used to encode everything that agents exchange for replication: frames, datagrams and
+ * changes. Integers are LEB128 varints unless the method names a fixed width.
+ *
+ * The reader checks every length that it reads, and throws `MalformedError` if the length does not fit. Decoders of
+ * external input catch that error, and reject the input without changing any state.
  */
 import { assert } from "./assert.js";
 import { UTF8_UNIT_BYTES_MAX, utf8Read, utf8Write } from "./utf8.js";
 
-/** The bytes do not match the format. This is normal on a network: count it and continue. */
+/** The bytes do not match the expected format. This is normal on a network, so callers count it and continue. */
 export class MalformedError extends Error {
   constructor(what: string) {
     super(`malformed: ${what}`);
@@ -66,7 +68,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** A non-negative safe integer in 1 to 8 bytes. */
+  /** Writes a non-negative safe integer in 1 to 8 bytes. */
   varint(value: number): this {
     assert(Number.isSafeInteger(value) && value >= 0, "a varint is a non-negative safe integer");
     this.#reserve(VARINT_BYTES_MAX);
@@ -96,8 +98,8 @@ export class ByteWriter {
 
   text(text: string): this {
     this.#reserve(VARINT_BYTES_MAX + text.length * UTF8_UNIT_BYTES_MAX);
-    // The length precedes the text but is known only afterwards. Nearly all text is ASCII, for which the reserved space
-    // fits.
+    // The byte length comes before the text, but is known only after encoding. Leave room for the length that ASCII
+    // text would have, which is nearly always right, and move the text if its length needs more room.
     const start = this.#length;
     const room = varintBytes(text.length);
     const length = utf8Write(text, this.#buffer, start + room);
@@ -146,12 +148,13 @@ export class ByteWriter {
 
 export class ByteReader {
   readonly #bytes: Uint8Array;
-  /** Created on first use: most reads are keys of rows, which only have text. */
+  /** Created on first use, because most readers decode row keys, which contain only text. */
   #view: DataView | undefined;
   #at = 0;
 
   constructor(bytes: Uint8Array) {
-    // Copies subclasses into a plain array: `slice` of Node's Buffer does not copy.
+    // View a Node `Buffer` as a plain `Uint8Array`. Callers use `slice` to copy bytes, and `Buffer.slice` does not
+    // copy.
     const isPlain = bytes.constructor === Uint8Array;
     this.#bytes = isPlain ? bytes : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   }
@@ -204,7 +207,7 @@ export class ByteReader {
     return this.#bytes.subarray(start, start + length);
   }
 
-  /** `lengthMax` bounds the memory that a peer can make us use. */
+  /** Reads a length followed by the bytes. `lengthMax` limits how much memory a peer can make this process use. */
   bytes(lengthMax: number): Uint8Array {
     const length = this.varint();
     if (length > lengthMax) throw new MalformedError(`${length} bytes where at most ${lengthMax} are allowed`);
@@ -218,14 +221,15 @@ export class ByteReader {
   /** Reads `digits` hex digits. */
   hex(digits: number): string {
     const bytes = this.raw(digits / 2);
-    // In one piece: a text that is joined from pairs must be copied before it can be a key of a map.
+    // Build the string in one call. A concatenated string would have to be copied before it could be a map key.
     const codes: number[] = [];
     for (const byte of bytes) codes.push(HEX.charCodeAt(byte >> 4), HEX.charCodeAt(byte & 15));
     return String.fromCharCode(...codes);
   }
 
   /**
-   * Reads a count of items that take at least one byte each, so that a forged count cannot cause a large allocation.
+   * Reads the number of items in a list. Each item takes at least one byte, so a count above the remaining bytes is
+   * rejected. This keeps a forged count from causing a large allocation.
    */
   count(countMax: number): number {
     const count = this.varint();
@@ -246,7 +250,6 @@ export class ByteReader {
   }
 }
 
-/** Two hex digits for every byte. */
 const HEX = "0123456789abcdef";
 
 function varintBytes(value: number): number {
@@ -255,6 +258,7 @@ function varintBytes(value: number): number {
   return bytes;
 }
 
+/** Converts the character code of a hex digit (`0`-`9`, `a`-`f`) to its value. */
 function nibble(code: number): number {
   if (code >= 48 && code <= 57) return code - 48;
   assert(code >= 97 && code <= 102, "hex digits are lower case");

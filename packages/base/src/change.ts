@@ -1,7 +1,10 @@
 /**
- * A change: one version of one origin, atomic on the wire. Gossip transports it without reading the body; the store
- * encodes and decodes that. The bytes are captured in the writing transaction and never read again from rows, so peers
- * get exactly what was committed.
+ * Defines a change, the unit of replication, and its binary encoding. A change holds the rows that one transaction
+ * wrote, and is always sent whole. It is identified by its origin (the database that wrote it) and its version (the
+ * transaction's sequence number there).
+ *
+ * Gossip transports the body without reading it; only the database encodes and decodes it. The body of a new change is
+ * captured inside the writing transaction, not read from the rows later, so peers get exactly what was committed.
  */
 import type { Hlc } from "./hlc.js";
 import { type OriginId, ORIGIN_ID_LENGTH } from "./ids.js";
@@ -10,20 +13,21 @@ import { type ByteReader, type ByteWriter, MalformedError } from "./bytes.js";
 export interface Change {
   readonly origin: OriginId;
   readonly version: number;
+  /** When the transaction was committed, by the origin's hybrid logical clock. */
   readonly hlc: Hlc;
   readonly body: Uint8Array;
   /**
-   * A hash over this change and the hash of the version before it, so it covers the origin's whole history. It reveals
-   * two histories under one origin id. Absent if the change was read back from rows, because its bytes then differ from
-   * the committed ones.
+   * A hash of this change and the previous version's hash, which therefore covers the origin's whole history. It
+   * reveals when two copies of a database have written different histories under one origin id. It is absent if the
+   * change was rebuilt from current rows, because the bytes then differ from the committed ones.
    */
   readonly chain?: bigint;
 }
 
-/** Encodes an unknown hash. */
+/** The value that stands for an absent `chain` in the encoding. */
 const NO_CHAIN = 0n;
 
-/** Upper limit of the encoded size without the body. */
+/** The maximum encoded size of a change, excluding its body. */
 const HEADER_BYTES_MAX = ORIGIN_ID_LENGTH / 2 + 8 + 8 + 8 + 4;
 
 export function changeBytes(change: Change): number {
@@ -39,12 +43,12 @@ export function writeChange(writer: ByteWriter, change: Change): void {
 export const VERSION_MAX = Number.MAX_SAFE_INTEGER - 1;
 
 /**
- * The greatest timestamp accepted from outside (the year 4199), so that the clocks that follow it are far from an
- * overflow.
+ * The greatest timestamp that is accepted from outside (the year 4199). Clocks advance to the timestamps that they
+ * receive, so this limit keeps them far from overflowing.
  */
 export const HLC_MAX: Hlc = (1n << 62n) - 1n;
 
-/** Refuses timestamps that would drive every clock beyond 64 bits. */
+/** Reads a timestamp, and rejects one above `HLC_MAX`. */
 export function readHlc(reader: ByteReader): Hlc {
   const hlc = reader.u64();
   if (hlc > HLC_MAX) throw new MalformedError("a stamp beyond 62 bits");

@@ -1,6 +1,9 @@
-/** Reads decimal numbers without rounding them. */
+/**
+ * Converts decimal text to numbers without silently rounding it. If a number cannot be represented exactly, such as an
+ * id of 25 digits, the conversions return undefined, so that the caller can reject the value or keep it as text.
+ */
 
-/** The value is `digits` × 10^`exponent`. The digits have no zero at either end, so zero has none at all. */
+/** The number `digits` × 10^`exponent`. `digits` has no leading or trailing zeros, so it is empty for the number 0. */
 interface Decimal {
   readonly sign: "" | "-";
   readonly digits: string;
@@ -8,7 +11,7 @@ interface Decimal {
 }
 
 const DECIMAL = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
-/** The most that `toPrecision` prints. */
+/** The maximum number of digits that `toPrecision` accepts. */
 const DIGITS_MAX = 100;
 
 /** Whether SQLite would read the text as a number. */
@@ -16,7 +19,7 @@ export function isDecimal(text: string): boolean {
   return DECIMAL.test(text);
 }
 
-/** Undefined unless the text is a whole number of 64 bits. `4.0` and `1e3` are whole. */
+/** Parses a signed 64-bit integer, or returns undefined. `4.0` and `1e3` count as integers. */
 export function exactInteger(text: string): bigint | undefined {
   const decimal = decimalOf(text);
   if (decimal === undefined || decimal.exponent < 0 || decimal.digits.length + decimal.exponent > 19) return undefined;
@@ -25,19 +28,22 @@ export function exactInteger(text: string): bigint | undefined {
 }
 
 /**
- * Undefined unless a floating-point number gives every written digit back. That holds for 0.1, and for 0.10000000000000001, which
- * is how C prints it.
+ * Parses a floating-point number, or returns undefined if printing it would not reproduce every digit of the text. Both
+ * `0.1` and `0.10000000000000001`, which is how C prints the same number, are accepted.
  */
 export function exactReal(text: string): number | undefined {
   const [real, digits] = [Number(text), decimalOf(text)?.digits];
   if (digits === undefined || digits.length > DIGITS_MAX || !Number.isFinite(real)) return undefined;
   if (decimalOf(String(real))?.digits === digits) return real;
-  // A number exactly between two last digits is printed with the lower one by some programs.
+  // If the value lies exactly halfway between two last digits, some programs round down where JavaScript rounds up.
   const isTie = decimalOf(real.toPrecision(DIGITS_MAX))?.digits === `${digits}5`;
   return isTie || decimalOf(real.toPrecision(digits.length))?.digits === digits ? real : undefined;
 }
 
-/** The number that is printed as exactly this text; undefined for `007`, `1.10`, `+1` and `5e12`, which may be names. */
+/**
+ * Parses a number only if it prints as exactly the same text. Returns undefined for `007`, `1.10`, `+1` and `5e12`,
+ * which may be meant as names.
+ */
 export function plainNumber(text: string): bigint | number | undefined {
   const number = text.includes(".") ? exactReal(text) : exactInteger(text);
   return String(number) === text ? number : undefined;

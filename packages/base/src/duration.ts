@@ -1,4 +1,7 @@
-/** Reads durations as Go writes them: `10s`, `1m30s`, `120000ms`. Days count too: `90d`. */
+/**
+ * Parses durations in Go's notation, such as `10s`, `1m30s` and `120000ms`. Unlike Go, it also accepts days, as in
+ * `90d`.
+ */
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   ns: 1e-6,
@@ -11,7 +14,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** Undefined for any other text, also for a number without a unit. */
+/** Returns the duration in milliseconds, or undefined for invalid text. Every number except `0` needs a unit. */
 export function durationMs(text: string): number | undefined {
   if (text === "0") return 0;
   const parts = [...text.matchAll(/(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|ms|s|m|h|d)/gy)];

@@ -1,14 +1,16 @@
 /**
- * Every error code with its HTTP status and the exit status of a command that fails with it. Programs match on codes, so a code never
- * changes its meaning.
+ * The table of all error codes. For each code, it gives the API's HTTP status, the exit status of a command that fails
+ * with it, and the explanation in the manual. Clients and scripts match on these codes, so a code must never change its
+ * meaning.
  */
 
+/** The exit statuses of the `patina` command. */
 export const EXIT = {
   ok: 0,
-  /** The command failed for a reason without a status of its own. */
+  /** The command failed for a reason that has no more specific status. */
   failed: 1,
   usage: 2,
-  /** The thing asked for does not exist. */
+  /** The requested object does not exist. */
   absent: 3,
   unreachable: 4,
   /** The command does not know which fleet to work on. */
@@ -23,7 +25,7 @@ export const EXIT = {
 interface ErrorKind {
   readonly http: number;
   readonly exit: number;
-  /** For the manual's reference. Each error's own message and hint name the particular case. */
+  /** `means` and `remedy` are general texts for the manual. A thrown error has its own, specific message and hint. */
   readonly means: string;
   readonly remedy: string;
 }
@@ -88,7 +90,7 @@ export const ERRORS = {
   "load-cut-off": { http: 408, exit: EXIT.failed,
     means: "The client of a load fell silent, or closed the connection.",
     remedy: "Send the lines after `committed_lines` again." },
-  // The sender was refused, or its clock disagrees.
+  // The sender was rejected, or its clock is wrong.
   "credential-missing": { http: 401, exit: EXIT.failed,
     means: "The request needs a credential, and has none.",
     remedy: "Send a token, or set `PATINA_IDENTITY` to a client certificate." },
@@ -131,7 +133,7 @@ export const ERRORS = {
   "switched-off": { http: 503, exit: EXIT.unreachable,
     means: "The feature is not configured or switched off, or the agent's release lacks it.",
     remedy: "Set the key that the message names, check `patina switch`, or ask another agent." },
-  // The thing asked for is absent or cannot be reached.
+  // The requested object does not exist or cannot be reached.
   "table-unknown": { http: 404, exit: EXIT.absent,
     means: "The schema has no such table.",
     remedy: "`patina schema show --region REGION` lists the tables." },
@@ -171,7 +173,7 @@ export const ERRORS = {
   "fleet-unknown": { http: 404, exit: EXIT.unconfigured,
     means: "The command does not know its fleet, or the named context or agent.",
     remedy: "Name an agent with `--addr`, or choose a context with `patina context NAME`." },
-  // An agent cannot start, or cannot go on under its identity.
+  // An agent cannot start, or cannot keep running under its current identity.
   "config-invalid": { http: 500, exit: EXIT.failed,
     means: "A configuration, a key file or a host file is missing or invalid.",
     remedy: "Correct the file that the message names. `patina config check FILE` tests a configuration." },
@@ -254,7 +256,7 @@ export const ERRORS = {
   "object-store": { http: 502, exit: EXIT.failed,
     means: "The store's URL or a name in it is invalid, or the store has failed in another way.",
     remedy: "Test the store with `patina checkpoint doctor URL`." },
-  // Each fault of an object store has its own exit status: a script may retry one and must page a person for another.
+  // Each object store failure has its own exit status, so that a script can retry some and page someone for others.
   "object-store-no-credentials": { http: 502, exit: 20,
     means: "No credentials for the store were found.",
     remedy: "Set `AWS_ACCESS_KEY_ID` and `AWS_SECRET_ACCESS_KEY`, or name a profile in the URL." },

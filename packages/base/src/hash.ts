@@ -1,6 +1,6 @@
 /**
- * Fast non-cryptographic hashes, for placement and comparison. They do not resist an attacker. Where content must be
- * proven equal, the store uses SHA-256.
+ * Fast non-cryptographic hashes, used to distribute keys evenly and to compare state cheaply. They offer no protection
+ * against an attacker. Where contents must be proven equal, the database uses SHA-256 instead.
  */
 
 /** FNV-1a over UTF-16 units with the finaliser of murmur3, so that similar keys spread over all 32 bits. */
@@ -19,8 +19,9 @@ export function hash32(text: string, seed = 0): number {
 }
 
 /**
- * Rendezvous hashing: every caller with the same key and candidates gets the same order, and removing a candidate moves
- * no other. Thaler and Ravishankar, "Using name-based mappings to increase hit rates", 1998.
+ * Orders the candidates by rendezvous hashing. Every caller with the same key and candidates gets the same order, and
+ * removing a candidate does not reorder the others. See Thaler and Ravishankar, "Using name-based mappings to increase
+ * hit rates", 1998.
  */
 export function rendezvous<T extends string>(key: string, candidates: Iterable<T>): T[] {
   const scored = [...candidates].map((candidate) => ({ candidate, score: hash32(`${key}|${candidate}`) }));

@@ -1,37 +1,43 @@
 /**
- * The holdings of one copy, kept up to date. A region knows every database that ever wrote to it, so only `all` may take
- * longer with more origins.
+ * Keeps a replica's version vector in memory. For each origin (a database that has written to the cluster), it records
+ * the holding: which of the origin's numbered transactions, or versions, the replica has applied. The database updates
+ * this table, and replication reads it for every change and every comparison with a peer.
+ *
+ * A region remembers every origin that has ever written to it, which can be thousands. The hash and the list of changed
+ * origins are therefore maintained incrementally, and only `all` may get slower as origins accumulate.
  */
 import { type Holding, holdingHash, type Holdings, hashText } from "./holding.js";
 import { type NodeId, type OriginId, originNode } from "./ids.js";
 import { Ranges } from "./ranges.js";
 
+/** The read-only view of a `HeldTable`. */
 export interface HeldVersions {
   /** Undefined if no version of the origin is held. */
   get(origin: OriginId): Holding | undefined;
-  /** The databases of a node with a held version. */
+  /** The node's origins of which at least one version is held. */
   originsOf(node: NodeId): OriginId[];
-  /** Origins with a held version. */
+  /** The number of origins of which at least one version is held. */
   readonly size: number;
-  /** Versions in all gaps. */
+  /** The total number of versions in all gaps. */
   readonly missingCount: number;
-  /** Grows with every change. */
+  /** A counter that increases whenever a holding changes. Callers save it to find out later what has changed. */
   readonly mark: number;
-  /** The origins that have changed after this mark, the latest first. */
+  /** The origins that have changed since the given revision, most recent first. */
   changedSince(mark: number): OriginId[];
-  /** The `holdingsHash` of all origins except these. */
+  /** The `holdingsHash` of all origins except those in `without`. */
   hash(without?: Iterable<OriginId>): string;
-  /** A copy that never changes. It is made at most once for each mark. */
+  /** Returns an immutable copy of all holdings. The copy is cached until the next change. */
   all(): Holdings;
 }
 
-/** An origin in the list of changes, which is linked so that a change can move it to the front. */
+/** An entry in a linked list of origins, ordered by their last change. A change moves its origin to the front. */
 interface Entry {
   readonly origin: OriginId;
+  /** The table's revision when this origin last changed. */
   mark: number;
   older: Entry | undefined;
   newer: Entry | undefined;
-  /** Its share of the hash, when that was last brought up to date. */
+  /** The two halves of this origin's contribution to the hash, as of the last `#rehash`. */
   high: number;
   low: number;
 }
@@ -97,6 +103,7 @@ export class HeldTable implements HeldVersions {
     return (this.#copy ??= new Map(this.#holdings));
   }
 
+  /** Updates the hash, which is a sum, by replacing the contributions of the origins that have changed. */
   #rehash(): { high: number; low: number } {
     let { high, low } = this.#hashed;
     for (let entry = this.#newest; entry !== undefined && entry.mark > this.#hashed.mark; entry = entry.older) {

@@ -1,7 +1,10 @@
 /**
- * Hybrid logical clock: 48 bits of Unix milliseconds and a 16-bit counter in one integer, so that plain comparison
- * orders events and the order follows both wall time and causality.
- * Kulkarni, Demirbas et al., "Logical Physical Clocks and Consistent Snapshots in Globally Distributed Databases", 2014.
+ * A hybrid logical clock (HLC), which provides the timestamps that decide between conflicting writes. A timestamp packs
+ * 48 bits of Unix milliseconds and a 16-bit counter into one integer. Comparing two such integers gives an order that
+ * follows both wall time and causality.
+ *
+ * See Kulkarni, Demirbas et al., "Logical Physical Clocks and Consistent Snapshots in Globally Distributed Databases",
+ * 2014.
  */
 import { assert } from "./assert.js";
 
@@ -21,8 +24,9 @@ export function hlcToMs(hlc: Hlc): number {
 }
 
 /**
- * The clock of one process. It only moves forward: a wall clock that steps back, freezes or exceeds the counter costs
- * accuracy, never order. The caller must store `high` with the stamped data, and pass it in again after a restart.
+ * The clock of one process, which only ever moves forward. If the wall clock steps back or freezes, or the counter
+ * overflows, timestamps become less accurate but stay in order. The caller must persist `high` together with the
+ * timestamped data, and pass it to the constructor after a restart.
  */
 export class HlcClock {
   #high: Hlc;

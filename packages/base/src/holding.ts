@@ -1,7 +1,11 @@
 /**
- * Holdings: a version vector with gaps. For each origin, a member holds all versions up to `head` except the gaps.
- * Holdings change only in the transaction that applies a version, so they always tell correctly whether a version was
- * received.
+ * Defines holdings, Patina's version vectors, with their set operations, hash and binary encoding. Members compare
+ * their holdings to find out which transactions they are missing.
+ *
+ * Each database that writes (an origin) numbers its transactions 1, 2, 3 and so on, and these numbers are called
+ * versions. A member holds a version once it has applied it. For each origin, it holds all versions up to `head` except
+ * those in the gaps. Holdings change only in the transaction that applies a version, so they always say correctly
+ * whether a version was received.
  */
 import { type ByteReader, type ByteWriter, MalformedError } from "./bytes.js";
 import { VERSION_MAX } from "./change.js";
@@ -22,7 +26,7 @@ export type Holdings = ReadonlyMap<OriginId, Holding>;
 /** For code that looks up single origins, and never goes through all of them. */
 export type HoldingLookup = Pick<Holdings, "get">;
 
-/** A version per origin. All versions up to it are held, or needed. */
+/** One version number per origin, which stands for all versions up to and including that one. */
 export type Heads = ReadonlyMap<OriginId, number>;
 
 export const NO_HOLDING: Holding = { head: 0, gaps: Ranges.empty };
@@ -40,7 +44,7 @@ export function holdsUpTo({ head, gaps }: Holding, version: number): boolean {
   return version <= head && (gaps.spans[0]?.[0] ?? Infinity) > version;
 }
 
-/** The version up to which none is missing. */
+/** The highest version that is held together with all versions before it. */
 export function gaplessHead({ head, gaps }: Holding = NO_HOLDING): number {
   return (gaps.spans[0]?.[0] ?? head + 1) - 1;
 }
@@ -56,24 +60,27 @@ export function headsOf(holdings: Holdings): Heads {
   return new Map([...holdings].map(([origin, holding]) => [origin, gaplessHead(holding)]));
 }
 
-/** The greater version of each origin. */
+/** Combines two sets of heads by taking the greater version for each origin. */
 export function greatestHeads(a: Heads, b: Heads): Heads {
   return new Map([...a, ...[...b].filter(([origin, version]) => version > (a.get(origin) ?? 0))]);
 }
 
-/** Whether `heads` reach every version of `wanted`. */
+/** Whether `heads` is at least as high as `wanted` for every origin. */
 export function coversHeads(heads: Heads, wanted: Heads): boolean {
   for (const [origin, head] of wanted) if ((heads.get(origin) ?? 0) < head) return false;
   return true;
 }
 
-/** What a copy keeps in place of the tombstones that it has dropped. */
+/** What a replica remembers about deletions after it has purged their tombstones. */
 export interface Forgetting {
-  /** Per origin, the latest version with a forgotten deletion. */
+  /** For each origin, the latest version whose tombstones were purged. */
   readonly heads: Heads;
-  /** No forgotten deletion has a later timestamp. */
+  /** The latest timestamp of any purged tombstone. */
   readonly horizon: Hlc;
-  /** The versions that the copy held in full when it forgot. It lacks a row of these only if that was deleted or overwritten. */
+  /**
+   * The versions that the replica held in full at the time of the purge. If the replica lacks a row that one of these
+   * versions wrote, the row must have been deleted or overwritten.
+   */
   readonly settled: Heads;
 }
 
@@ -88,8 +95,8 @@ export function holdAlso(holding: Holding, versions: Ranges): Holding {
 }
 
 /**
- * Limits each origin to the gaps that a peer's decoder accepts, by cutting off later versions. The peer then counts
- * them as not held, and at worst sends them again.
+ * Truncates each holding so that it has at most `spansMax` gaps, which is all that a peer's decoder accepts. The peer
+ * then believes that the later versions are not held, and at worst sends them again.
  */
 export function holdingsWithin(holdings: Holdings, spansMax: number): Holdings {
   if ([...holdings.values()].every(({ gaps }) => gaps.spanCount <= spansMax)) return holdings;
@@ -102,8 +109,8 @@ function holdingWithin(holding: Holding, spansMax: number): Holding {
 }
 
 /**
- * A 64-bit hash as 16 hex digits, independent of order. Equal holdings have equal hashes. A collision of unequal ones
- * costs one round of anti-entropy in 2^64.
+ * Returns a 64-bit hash of the holdings as 16 hex digits, independent of the order of the origins. A collision makes
+ * two members miss a difference in one of 2^64 comparisons.
  */
 export function holdingsHash(holdings: Holdings): string {
   let high = 0;
@@ -116,7 +123,7 @@ export function holdingsHash(holdings: Holdings): string {
   return hashText(high, low);
 }
 
-/** One origin's share of `holdingsHash`, which is the sum of all shares. */
+/** One origin's contribution to `holdingsHash`, which is the sum of all contributions. */
 export function holdingHash(origin: OriginId, { head, gaps }: Holding): readonly [high: number, low: number] {
   const text = `${origin}:${head}:${gaps.toString()}`;
   return [hash32(text, 1), hash32(text, 2)];
@@ -126,6 +133,7 @@ export function hashText(high: number, low: number): string {
   return high.toString(16).padStart(8, "0") + low.toString(16).padStart(8, "0");
 }
 
+/** Encodes each range as two differences: from the previous range's end to its start, and from there to its end. */
 export function writeRanges(writer: ByteWriter, ranges: Ranges): void {
   writer.varint(ranges.spanCount);
   let last = 0;
@@ -185,7 +193,7 @@ export function readHoldings(reader: ByteReader, originsMax: number, spansMax: n
   return holdings;
 }
 
-/** Reads holdings as written in manifests: the held versions of each origin as text (`1-40,42`). */
+/** Parses the holdings in a checkpoint manifest, which lists each origin's versions as text such as `1-40,42`. */
 export function parseHoldings(written: Readonly<Record<string, string>>): Map<OriginId, Holding> {
   return new Map(Object.entries(written).map(([origin, held]) => [origin, holdAlso(NO_HOLDING, Ranges.parse(held))]));
 }

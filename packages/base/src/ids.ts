@@ -1,8 +1,9 @@
 /**
- * Identities of nodes, databases and clusters.
+ * The ids of nodes, databases and clusters. A node is one agent as a member of its cluster, and keeps its `NodeId`
+ * permanently on its disk. A database file has a `DbId`, and a new or restored file always gets a new one.
  *
- * A node keeps its `NodeId` for life, on its disk. A database file keeps its `DbId` for life, and a new or restored
- * file always gets a new one. So an origin (node, database) never issues the same version twice, whatever was restored.
+ * Together, the two ids form an origin, under which the database numbers its transactions (its versions). Because a
+ * restore creates a new origin, no origin issues the same version number twice.
  */
 import { assert } from "./assert.js";
 import { hash32 } from "./hash.js";
@@ -11,15 +12,15 @@ import { hash32 } from "./hash.js";
 export type NodeId = string;
 /** 64 bits as 16 lower-case hex digits. */
 export type DbId = string;
-/** The writer of versions: the 32 hex digits of the node and the 16 of its database. */
+/** Identifies a writer: the node id's 32 hex digits, followed by the database id's 16. */
 export type OriginId = string;
 
 export const NODE_ID_LENGTH = 32;
 export const ORIGIN_ID_LENGTH = 48;
 
 /**
- * A cluster and its generation. A rollback or restore of the whole region increases the generation, and members refuse
- * all others.
+ * A cluster and its generation. A rollback or restore of the whole region increases the generation, and members reject
+ * peers from any other generation.
  */
 export interface ClusterId {
   readonly name: string;
@@ -40,7 +41,7 @@ export function isNodeId(text: string): boolean {
   return isHex(text, NODE_ID_LENGTH);
 }
 
-/** 32 bits that identify the cluster in a datagram's header. They prevent accidents, not attacks. */
+/** A 32-bit tag that identifies the cluster in a datagram's header. It detects misconfiguration, but not attacks. */
 export function clusterTag(cluster: ClusterId): number {
   return hash32(`${cluster.name}#${cluster.generation}`);
 }

@@ -1,24 +1,37 @@
 /**
- * Divides a region's rows of the index into parts by the hash of the app, and keeps a sum of each part. A border and a router compare
- * their sums, and only parts that differ are read. Both tiers must compute the same numbers, so a change here needs a new route.
+ * Checksums for auditing the global index, the routers' table of which regions run each app. A region's index rows are
+ * divided into parts by the hash of the app name, and each part has a checksum. The region's publisher compares its
+ * checksums with a router's, and reads only the parts that differ.
+ *
+ * Publishers and routers must compute the same numbers even if they run different releases, so any change to the
+ * calculation needs a new API route.
  */
 import { hash32 } from "./hash.js";
 
-/** As JSON, so many sums take 32 kB. */
+/** The maximum number of parts. Their checksums take 32 kB as JSON. */
 export const INDEX_PARTS_MAX = 2048;
 const CHUNK = 64;
-/** Sums stay exact in a double. */
+/** Checksums wrap around at 48 bits, so that they stay exact in a JavaScript number. */
 const MODULUS = 2 ** 48;
-/** Spreads small numbers over all bits of a seed, since its low bits would cancel out against a name's first character. */
+/**
+ * A multiplier that spreads a small number over all bits of a hash seed. Otherwise, a difference in the seed's low bits
+ * could cancel out a difference in the name's first character.
+ */
 const SPREAD = 0x9e3779b1;
 
-/** Some of the `count` parts. A count is a power of two, so that each part is made of whole parts of `INDEX_PARTS_MAX`. */
+/**
+ * A selection of parts, when the rows are divided into `count` parts. `count` is a power of two, so each part combines
+ * a whole number of the `INDEX_PARTS_MAX` smallest parts.
+ */
 export interface IndexParts {
   readonly count: number;
   readonly wanted: readonly number[];
 }
 
-/** A row's stamp is left out: borders with equal apps may have published them at different times. */
+/**
+ * The fields of an index row that the checksum covers. The timestamp is left out, because two publishers may have
+ * published the same apps at different times.
+ */
 export interface SummedRow {
   readonly class: string;
   readonly generation: number;
@@ -28,22 +41,25 @@ export function isPartCount(count: number): boolean {
   return Number.isInteger(count) && count >= 1 && count <= INDEX_PARTS_MAX && (count & (count - 1)) === 0;
 }
 
-/** The app's part among `INDEX_PARTS_MAX`. */
+/** The number of the app's part, when the rows are divided into `INDEX_PARTS_MAX` parts. */
 export function partOf(app: string): number {
   return hash32(app) % INDEX_PARTS_MAX;
 }
 
-/** Returns a test for results of `partOf`. */
+/** Returns a predicate that says whether a result of `partOf` belongs to one of the wanted parts. */
 export function amongParts({ count, wanted }: IndexParts): (part: number) => boolean {
   const set = new Set(wanted);
   return (part) => set.has(part % count);
 }
 
 export class PartSums {
-  /** The sums lie close together, which a load of millions of rows needs. A small region has few of the chunks. */
+  /**
+   * The checksums, in dense arrays so that loading millions of rows stays fast. Chunks are allocated on first use, so a
+   * small region needs only a few.
+   */
   readonly #chunks: (number[] | undefined)[] = [];
 
-  /** With -1, takes a row out that was added before. */
+  /** Adds a row to its part's checksum. With a `sign` of -1, removes a row that was added earlier. */
   add(app: string, row: SummedRow, sign: 1 | -1): void {
     const seed = Math.imul(row.generation * 2 + (row.class === "serving" ? 1 : 0), SPREAD);
     const hash = hash32(app, seed) * 2 ** 16 + (hash32(app, ~seed) >>> 16);
@@ -52,7 +68,7 @@ export class PartSums {
     chunk[part % CHUNK] = wrapped((chunk[part % CHUNK] ?? 0) + sign * hash);
   }
 
-  /** The sums of `count` parts. */
+  /** Combines the checksums of the smallest parts into those of `count` larger parts. */
   folded(count: number): number[] {
     const sums = zeros(count);
     this.#chunks.forEach((chunk, number) => {
@@ -70,5 +86,6 @@ function zeros(length: number): number[] {
 }
 
 function wrapped(sum: number): number {
-  return sum < 0 ? sum + MODULUS : sum >= MODULUS ? sum - MODULUS : sum;
+  if (sum < 0) return sum + MODULUS;
+  return sum >= MODULUS ? sum - MODULUS : sum;
 }

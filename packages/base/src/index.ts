@@ -1,6 +1,7 @@
 /**
- * What all other packages share: ids, hybrid clocks, ranges of versions, error codes, byte formats and a seeded source of
- * randomness. It must not do I/O, read a clock or import another package, since the simulator and the web page use it, too.
+ * The `base` package holds what all other packages share: ids, hybrid logical clocks, version ranges, error codes,
+ * binary formats and a seeded random number generator. It must not do I/O, read a clock or import another package,
+ * because the simulator and the dashboard use it too.
  */
 export { APP_PATTERN, matchesApp } from "./app-patterns.js";
 export { AppError, asAppError, messageOf } from "./app-error.js";

@@ -1,9 +1,15 @@
-/** The two clocks. The driver reads them once and passes them to every pure step. */
+/**
+ * The current time, as a plain value. Patina's core logic never reads a clock itself. The code that drives it (the
+ * daemon or the simulator) reads both clocks once and passes them to each step, which makes the logic reproducible.
+ */
 export interface Now {
-  /** Never steps or goes back, but has no meaning in another process. For timers. */
+  /** The time for timers and durations. It never jumps or goes back, but has no meaning in another process. */
   readonly monotonicMs: number;
-  /** Unix time in milliseconds. May step in either direction. Only for the hybrid logical clock and for display. */
+  /** Unix time in milliseconds. It may jump either way, so use it only for the hybrid logical clock and for display. */
   readonly wallMs: number;
-  /** Only while nobody has confirmed `wallMs`: an earlier time that has surely come. See `witnessedMsOf`. */
+  /**
+   * An earlier Unix time that has certainly passed. It is set only while `wallMs` is unconfirmed and may be too far
+   * ahead. Read it through `safeWallMsOf`.
+   */
   readonly witnessedMs?: number;
 }

@@ -1,48 +1,49 @@
 /**
- * Row ownership: requests to hand a row over, and the conflicts found when two workers write a row that only one may
- * write.
+ * Types for row ownership. A row can have an owner, which is the only worker that may write it. This file describes
+ * requests to hand a row over to another worker, and the conflicts that arise when two workers write the same row.
  *
- * An owned row has one owner per epoch, and a hand-over starts a new epoch. The new owner's state therefore beats
- * everything that the old owner still writes. It carries the *cut*: the stamp of the state that it replaced, as the new
- * epoch's writer saw it.
+ * Each hand-over increases the row's epoch, a counter that takes precedence over the clock when writes are compared.
+ * The new owner's state therefore wins against anything that the old owner still writes. That state also carries a
+ * hand-over timestamp, which shows which of the old owner's writes the new owner had seen.
  */
 import type { OriginId } from "./ids.js";
 import type { Stamp } from "./stamp.js";
 import type { SqlValue } from "./value.js";
 
 /**
- * The stamp of the state that a new epoch replaced, in the epoch before. The new owner has not seen later writes of
- * that epoch.
+ * The timestamp of the row state that a hand-over replaced. That state belongs to the previous epoch, and the new owner
+ * has not seen any later write from that epoch.
  */
 export type Cut = Omit<Stamp, "epoch">;
 
+/** A request to change a row's owner. */
 export interface Handoff {
   readonly table: string;
-  /** Values in key order, or by column. */
+  /** The row's primary key, either as values in key order or by column name. */
   readonly key: readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
   /**
-   * The worker that gets the row. Only the owner may name another worker. Undefined: the writing member's own worker
-   * takes the row.
+   * The new owner. Only the current owner may name another worker. If undefined, the worker that makes the request
+   * takes the row itself.
    */
   readonly to: string | undefined;
 }
 
-/** A write of a previous owner that lost to the new one, whose state did not include it. */
+/** A former owner's write that was discarded, because the new owner had taken the row without seeing that write. */
 export interface FencedWrite {
   readonly kind: "fenced";
   readonly table: string;
   readonly key: readonly SqlValue[];
-  /** The database that wrote it, and the version. */
+  /** The database that made the write. `version` is the number of its transaction there. */
   readonly origin: OriginId;
   readonly version: number;
   /** The current owner. Undefined if the row has none or is deleted. */
   readonly owner: string | undefined;
   readonly epoch: number;
-  /** This member wrote it, so its worker wrongly believes that it owns the row. */
+  /** This member made the write, so its worker wrongly believes that it still owns the row. */
   readonly isOurs: boolean;
 }
 
-/** Two workers own a row in the same epoch. The greater stamp wins. */
+/** Two workers claim a row in the same epoch, for example after a network partition. The greater timestamp wins. */
 export interface DoubtfulRow {
   readonly kind: "doubtful";
   readonly table: string;
@@ -55,7 +56,7 @@ export interface DoubtfulRow {
 
 export type OwnershipConflict = FencedWrite | DoubtfulRow;
 
-/** The current owner of a row that exists or existed, and the epoch in which that worker became it. */
+/** The current owner of an existing or deleted row, and the epoch in which that worker became the owner. */
 export interface Ownership {
   readonly owner: string | undefined;
   readonly epoch: number;

@@ -1,6 +1,9 @@
-/** A place in a text, as editors count it. */
+/**
+ * Converts a character offset in a text to a line and a column, as an editor shows them. Error messages use this to
+ * point at a mistake in a file or a statement.
+ */
 
-/** Both start at 1. */
+/** Lines and columns are counted from 1. */
 export type TextPosition = Readonly<Record<"line" | "column", number>>;
 
 export function placeOf(text: string, offset: number): TextPosition {

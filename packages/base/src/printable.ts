@@ -1,31 +1,38 @@
-/** Shows characters as escapes that a terminal would obey: control characters, line separators, and marks that reverse text. */
+/**
+ * Makes untrusted text safe to print in a terminal or a log. Characters that a terminal would interpret are replaced
+ * with visible escapes: control characters, line separators, and the Unicode marks that reverse the direction of text.
+ * The file also shortens long texts for error messages.
+ */
 
 const OBEYED = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
 const NAMED: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t" };
 
-/** For a value within one line. */
+/** Escapes all unsafe characters, including line breaks, so that the text stays on one line. */
 export function printable(text: string): string {
   return text.replace(OBEYED, escaped);
 }
 
-/** For text whose line ends and tabs are layout. */
+/** Like `printable`, but keeps line breaks and tabs. */
 export function printableLines(text: string): string {
   return text.replaceAll("\r\n", "\n").replace(OBEYED, (it) => (it === "\n" || it === "\t" ? it : escaped(it)));
 }
 
-/** For the result of JSON.stringify, which escapes only the first 32 characters. The document keeps its meaning. */
+/**
+ * Escapes the unsafe characters in the output of `JSON.stringify`, which itself escapes only those below U+0020. The
+ * result is JSON with the same meaning.
+ */
 export function printableJson(json: string): string {
   return json.replace(OBEYED, (it) => (it === "\n" ? it : `\\u${hex(it, 4)}`));
 }
 
-/** A value from a user in a message: quoted, and cut if it is long. */
+/** Quotes a user's value for use in a message, and truncates it if it is long. */
 export function quoted(text: string): string {
   return printableJson(JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text));
 }
 
 const MESSAGE_CHARS_MAX = 8192;
 
-/** An error's text for a client. It may quote any amount of what the client sent, so the middle of a long one is left out. */
+/** Cuts the middle out of a very long error message. A message may quote the client's input, which can be any size. */
 export function shortened(message: string): string {
   const kept = MESSAGE_CHARS_MAX / 2;
   return message.length <= MESSAGE_CHARS_MAX ? message : `${message.slice(0, kept)}…${message.slice(-kept)}`;

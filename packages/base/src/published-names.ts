@@ -1,10 +1,11 @@
 /**
- * What the global tier accepts from regions: names of apps, and addresses of agents. Borders check it before they publish, and routers
- * again before they use it, so that one bad item is left out, and never holds up the others.
+ * Validates the app names and agent URLs that a region publishes to the global index. The region's publisher checks
+ * them before it sends them, and routers check them again before use. An invalid item is left out on its own, so it
+ * never blocks the valid ones.
  */
 export const APP_CHARS_MAX = 255;
 const API_CHARS_MAX = 512;
-/** Without credentials, query and fragment. */
+/** An HTTP or HTTPS URL without credentials, a query or a fragment. */
 const API = /^https?:\/\/[^\s/?#@]+(\/[^\s?#]*)?$/;
 /** Control characters would break logs, terminals and line-based protocols. */
 const CONTROL = /\p{Cc}/u;
@@ -17,7 +18,7 @@ export function appNameProblem(name: string): string | undefined {
   return CONTROL.test(name) ? "the name has control characters" : undefined;
 }
 
-/** The address as routers use it, or undefined if they cannot. The scheme may be in capitals. */
+/** Returns an agent's API URL with its scheme in lower case, or undefined if routers cannot use the URL. */
 export function usableApi(url: string): string | undefined {
   const lower = url.replace(/^https?:/i, (scheme) => scheme.toLowerCase());
   return lower.length <= API_CHARS_MAX && API.test(lower) ? lower : undefined;

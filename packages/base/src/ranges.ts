@@ -1,6 +1,6 @@
 /**
- * An immutable set of positive integers, stored as sorted, disjoint, inclusive ranges. Gaps and requested versions are
- * such sets.
+ * An immutable set of positive integers, stored as sorted, disjoint, inclusive ranges (spans). Replication uses it for
+ * sets of transaction numbers, such as those that a replica is missing or requests from a peer.
  */
 import { assert } from "./assert.js";
 
@@ -33,13 +33,13 @@ export class Ranges {
     return out.length === 0 ? Ranges.empty : new Ranges(out);
   }
 
-  /** The reverse of `toString`. Only for our own text: any other is a bug. */
+  /** Parses the output of `toString`. Do not pass it external input, because invalid text is treated as a bug. */
   static parse(text: string): Ranges {
     const spans = text === "" ? [] : text.split(",").map((span) => span.split("-").map(Number));
     return Ranges.from(spans.map(([low = Number.NaN, high = low]): Range => [low, high]));
   }
 
-  /** Number of integers. */
+  /** The number of integers in the set. */
   get size(): number {
     let size = 0;
     for (const [low, high] of this.#spans) size += high - low + 1;
@@ -73,7 +73,7 @@ export class Ranges {
     if (other.isEmpty || this.isEmpty) return this;
     const out: Range[] = [];
     const cuts = other.#spans;
-    let from = 0; // Both lists are sorted, so these cuts are below all later spans, too.
+    let from = 0; // Both lists are sorted, so the cuts before this index cannot overlap any later span either.
     for (const span of this.#spans) {
       let low = span[0];
       while (from < cuts.length && (cuts[from]?.[1] ?? 0) < low) from++;
@@ -114,7 +114,7 @@ export class Ranges {
     return this === other || this.toString() === other.toString();
   }
 
-  /** `1-4,7` */
+  /** Formats the set like `1-4,7`. */
   toString(): string {
     return this.#spans.map(([low, high]) => (low === high ? `${low}` : `${low}-${high}`)).join(",");
   }

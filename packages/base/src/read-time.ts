@@ -1,23 +1,31 @@
-/** Reads a point in time as people type it. Every command and route that takes a time uses this. */
+/**
+ * Parses a point in time as people type it: a relative time such as `10 minutes ago`, a time of day, a date, or a Unix
+ * timestamp. Every command and API route that takes a time uses this parser, so all accept the same forms.
+ */
 import { AppError } from "./app-error.js";
 import { durationMs } from "./duration.js";
 
 export interface TimeContext {
   readonly nowMs: number;
-  /** How far the writer's time zone is ahead of UTC at a moment. An agent does not know its caller's, and leaves this out. */
+  /**
+   * Returns how far the user's time zone is ahead of UTC at a given moment. An agent does not know its client's time
+   * zone, and leaves this out.
+   */
   readonly zoneMsAt?: (atMs: number) => number;
 }
 
 export interface ReadTime {
   readonly atMs: number;
-  /** Set if the text was an age, which a caller may leave to a host with a better clock. */
+  /**
+   * How long ago, if the text was a relative time. The caller can pass this on to a host with a more reliable clock.
+   */
   readonly ageMs?: number;
 }
 
 export const TIME_FORMS = "`10 minutes ago`, `09:15`, `yesterday 23:40`, `2026-03-01 12:00 UTC`, or Unix seconds";
 
 const DAY_MS = 86_400_000;
-/** A larger age is no date any more. */
+/** Relative times further back than this are not accepted as dates. */
 const AGE_MS_MAX = 100_000 * DAY_MS;
 const UNIT_MS = new Map(
   Object.entries({ sec: 1000, second: 1000, min: 60_000, minute: 60_000, hr: 3_600_000, hour: 3_600_000 }).concat(
@@ -26,10 +34,13 @@ const UNIT_MS = new Map(
 );
 const DAY = /^(?:(\d{4})-(\d\d)-(\d\d)|(today|yesterday))(?:$|t| +)/;
 const CLOCK = /^(\d\d?):(\d\d)(?::(\d\d)(?:[.,](\d+))?)? *(am|pm)? *(z|utc|gmt)?(?:([+-])(\d\d?)(?::?([0-5]\d))?)?$/;
-/** As in a checkpoint's id. */
+/** The compact form that checkpoint ids use, such as `20260301t120000`. */
 const COMPACT = /^(\d{4})(\d\d)(\d\d)t(\d\d)(\d\d)(\d\d)/;
 
-/** Undefined for a text that is no time. Throws `bad-request` for a day that no calendar has, and if the time zone is unknown. */
+/**
+ * Returns undefined if the text is not a time. Throws `bad-request` if the date does not exist, or if neither the text
+ * nor the context gives a time zone.
+ */
 export function readTime(typed: string, context: TimeContext): ReadTime | undefined {
   const text = typed.trim().toLowerCase();
   const ageMs = ageIn(text);
@@ -40,18 +51,22 @@ export function readTime(typed: string, context: TimeContext): ReadTime | undefi
   return atMs === undefined ? undefined : { atMs };
 }
 
+/** Parses a relative time such as `now`, `an hour ago` or `1h30m` into milliseconds. */
 function ageIn(text: string): number | undefined {
   if (text === "now") return 0;
   const age = text.replace(/ +ago$/, "");
   const [, count = "", unit = ""] = /^(\d+(?:\.\d+)? *|an? +)([a-z]+?)s?$/.exec(age) ?? [];
   const unitMs = UNIT_MS.get(unit);
-  return unitMs === undefined ? durationMs(age) : (count.startsWith("a") ? 1 : Number(count)) * unitMs;
+  if (unitMs === undefined) return durationMs(age);
+  const units = count.startsWith("a") ? 1 : Number(count);
+  return units * unitMs;
 }
 
 function calendarTime(typed: string, text: string, { nowMs, zoneMsAt }: TimeContext): number | undefined {
   const [dayText = "", year, month, day, word] = DAY.exec(text) ?? [];
   const dateMs = year === undefined ? undefined : dayMs(year, Number(month), Number(day), dayText);
-  if (dateMs !== undefined && text === dayText) return dateMs; // ISO 8601 readers take a bare date for UTC.
+  // A date without a time means midnight UTC, as in other ISO 8601 parsers.
+  if (dateMs !== undefined && text === dayText) return dateMs;
   const clock = clockIn(text.slice(dayText.length));
   if (clock === undefined) return undefined;
   const { ms, zoneMs } = clock;
@@ -61,15 +76,20 @@ function calendarTime(typed: string, text: string, { nowMs, zoneMsAt }: TimeCont
       hint: "Write it with one: `2026-11-22T20:13:45Z` for UTC, or `…+01:00`.",
     });
   }
-  // The zone's offset depends on the result, so it is looked up twice. Of an hour that comes twice, either may be taken.
+  // With daylight saving, the zone's offset depends on the result, so it is looked up twice. For the hour that repeats
+  // when the clocks go back, either occurrence may be chosen.
   const on = (midnightMs: number): number => midnightMs + ms - zoneAt(midnightMs + ms - zoneAt(midnightMs + ms));
   if (dateMs !== undefined) return on(dateMs);
   const todayMs = Math.floor((nowMs + zoneAt(nowMs)) / DAY_MS) * DAY_MS;
+  // A time without a day means its most recent occurrence.
   const isYesterday = word === undefined ? on(todayMs) > nowMs : word === "yesterday";
   return on(isYesterday ? todayMs - DAY_MS : todayMs);
 }
 
-/** `Date.UTC` takes 30 February for a day in March, which would select other data than was meant. */
+/**
+ * Returns midnight UTC of a date, and rejects dates that do not exist. `Date.UTC` alone would turn 30 February into a
+ * day in March, and the user would get data from the wrong day.
+ */
 function dayMs(year: string, month: number, day: number, text: string): number {
   const date = new Date(Date.UTC(Number(year), month - 1, day));
   if (date.getUTCMonth() === month - 1 && date.getUTCDate() === day) return date.getTime();
@@ -78,7 +98,7 @@ function dayMs(year: string, month: number, day: number, text: string): number {
   });
 }
 
-/** The time since midnight, and the offset of the zone that the text names. */
+/** Parses a time of day into the time since midnight, and the time zone's offset if the text has one. */
 function clockIn(text: string): { readonly ms: number; readonly zoneMs: number | undefined } | undefined {
   const found = CLOCK.exec(text);
   if (found === null) return undefined;
@@ -87,7 +107,7 @@ function clockIn(text: string): { readonly ms: number; readonly zoneMs: number |
   const ms = ((hours * 60 + Number(minute)) * 60 + Number(second)) * 1000 + Number(fraction.padEnd(3, "0").slice(0, 3));
   const isReal =
     ms <= DAY_MS && Number(minute) < 60 && Number(second) < 60 && (half === undefined || Number(hour) <= 12);
-  // No zone is more than 14 hours from UTC, so `19:33-19:40` is a span and no time.
+  // No zone is more than 14 hours from UTC, so `19:33-19:40` must be a time range, not a time with an offset.
   if (!isReal || Number(zoneHours ?? 0) > 14) return undefined;
   if (sign === undefined) return { ms, zoneMs: utc === undefined ? undefined : 0 };
   return { ms, zoneMs: (sign === "-" ? -1 : 1) * (Number(zoneHours) * 60 + Number(zoneMinutes)) * 60_000 };

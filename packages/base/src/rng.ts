@@ -1,6 +1,7 @@
 /**
- * Seeded random numbers. Components get a generator at construction, so that a seed repeats a whole run. Algorithm:
- * sfc32 (Chris Doty-Humphrey, PractRand), seeded through splitmix32.
+ * A seeded random number generator. Components receive one in their constructor instead of calling `Math.random`, so a
+ * whole simulation can be replayed from its seed. The algorithm is sfc32 (Chris Doty-Humphrey, PractRand), seeded
+ * through splitmix32.
  */
 import { assert } from "./assert.js";
 

@@ -1,17 +1,21 @@
 /**
- * Who has how much of a budget that callers share. One caller may fill the budget while no other needs it, and then gives way. An item
- * that several callers hold counts for one of them.
+ * Shares a limited resource, such as connections or watches, fairly between clients. One client may use the whole limit
+ * while nobody else needs it. Once the limit is reached, the code that enforces it calls `itemToEvictFor`, which picks
+ * an item of the client that has the most.
+ *
+ * Several clients can hold the same item, such as a subscription to one app. The item is then charged to only one of
+ * them, its payer.
  */
 
 interface Held {
   payer: string;
-  /** How often each caller holds the item. */
+  /** How many times each client holds the item. */
   readonly holders: Map<string, number>;
 }
 
 export class Shares<Item> {
   readonly #held = new Map<Item, Held>();
-  /** By caller, the items that count for it, the oldest first. */
+  /** The items that are charged to each client, oldest first. */
   readonly #paid = new Map<string, Set<Item>>();
 
   get size(): number {
@@ -26,7 +30,7 @@ export class Shares<Item> {
     return this.#paid.get(share) ?? new Set();
   }
 
-  /** The caller for which the item counts. */
+  /** The client that the item is charged to. */
   payerOf(item: Item): string | undefined {
     return this.#held.get(item)?.payer;
   }
@@ -50,7 +54,7 @@ export class Shares<Item> {
     else if (held.payer === share) this.#pass(item, held, next);
   }
 
-  /** Takes the item from all its holders. */
+  /** Removes the item for all its holders. */
   delete(item: Item): void {
     const held = this.#held.get(item);
     if (held === undefined) return;
@@ -59,8 +63,11 @@ export class Shares<Item> {
   }
 
   /**
-   * The item that is to make room for this caller in a full budget: the oldest of the caller with the most. Undefined if this caller
-   * has its share. An item that a caller with fewer also holds passes to that one, so nobody loses it for the greed of another.
+   * Chooses the item to drop so that this client can add one: the oldest item of the client that has the most. Returns
+   * undefined if this client already has its fair share.
+   *
+   * If a client with fewer items also holds the chosen item, the item is charged to that client instead, and the search
+   * starts again. A light user therefore never loses an item merely because a heavy user shares it.
    */
   loserFor(share: string): Item | undefined {
     for (;;) {

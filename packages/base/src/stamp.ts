@@ -1,13 +1,19 @@
 /**
- * The total order of row states. The greater stamp wins, whatever the values are. The pair (origin, version) is unique,
- * so two different states never tie. Merging takes the maximum, which makes a table a state-based CRDT.
+ * Defines a row's timestamp, which decides between conflicting writes. The state with the greater timestamp wins on
+ * every replica, regardless of its values. A timestamp includes the database that wrote the row (`origin`) and the
+ * transaction's number there (`version`), so two different states never tie. Merging takes the maximum, which makes
+ * each table a state-based CRDT.
  */
 import type { Hlc } from "./hlc.js";
 import type { OriginId } from "./ids.js";
 
 export interface Stamp {
-  /** The ownership epoch, or for a summary row the region's generation. It outranks every clock. */
+  /**
+   * How many times the row has changed its owner or, for a row of the global index, the region's generation. It is
+   * compared first, so it takes precedence over any clock.
+   */
   readonly epoch: number;
+  /** The time of the write, by the writer's hybrid logical clock. */
   readonly hlc: Hlc;
   readonly origin: OriginId;
   /** The origin's commit counter: 1, 2, 3… Each local transaction is one version. */

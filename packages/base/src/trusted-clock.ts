@@ -1,22 +1,27 @@
 /**
- * The time that an agent believes. It is the host's wall clock while that runs evenly and agrees with the other members' clocks. After a
- * jump the agent counts on by its monotonic clock, and asks them: ops/guide/inside/replication.md#clocks.
+ * Protects an agent against a wrong system clock, which would give its writes timestamps from the future. The agent
+ * uses the host's wall clock as long as that runs steadily and agrees with the other members' clocks. If the wall clock
+ * jumps, the agent continues from the previous time with its monotonic clock, and asks the other members for the time.
+ * See ops/guide/inside/replication.md#clocks.
  *
- * Every clock here is kept as its offset from the monotonic clock of this process, so that it stays the same while time passes.
+ * Every clock in this file is stored as its offset from this process's monotonic clock, because an offset stays
+ * constant as time passes.
  */
 import type { Now } from "./now.js";
 
-/** What another member has said about the time. */
+/** A member's response when it is asked for the time. */
 export interface TimeWitness {
-  /** Its host's wall clock. */
+  /** The wall clock of the member's host. */
   readonly clockOffsetMs: number;
-  /** The time that it believes; undefined unless others have confirmed that. */
+  /** The corrected time that the member uses. Undefined unless that time has been confirmed. */
   readonly trustedOffsetMs: number | undefined;
 }
 
 /**
- * `wrong`: the agent does not use its host's clock. `disputed`: it does, but members disagree and no majority decides. `unconfirmed`: the
- * clock has jumped, and nobody can be asked.
+ * A problem with the host's clock:
+ * - `wrong`: the agent is using a corrected time instead of the host's clock.
+ * - `disputed`: the agent is using the host's clock, but other members disagree and there is no majority.
+ * - `unconfirmed`: the host's clock has jumped, and there is no member to ask.
  */
 export interface ClockFault {
   readonly kind: "wrong" | "disputed" | "unconfirmed";
@@ -24,16 +29,21 @@ export interface ClockFault {
   readonly aheadMs: number;
 }
 
-/** Clocks that differ by less count as equal. A change from such a clock waits at most this long at the others. */
+/** Clocks that are at most this far apart agree. Peers delay a change from such a clock by at most this long. */
 const TOLERANCE_MS = 5000;
 
 export class TrustedClock {
   readonly #toleranceMs: number;
+  /** The time that the agent currently uses. */
   #offsetMs: number;
   #isConfirmed = false;
-  /** Until the time is confirmed, stamps stay below both: the time before a jump, and the latest time that is known to have come. */
+  /**
+   * The time before the host's clock jumped. Until the time is confirmed, this and the next two fields cap timestamps.
+   */
   #beforeJumpMs: number | undefined;
+  /** The latest time that is known to have passed. See `limitTo`. */
   #knownOffsetMs: number | undefined;
+  /** Another member's time, if the last round of reports had no majority. */
   #disputedOffsetMs: number | undefined;
 
   constructor(host: Now, toleranceMs = TOLERANCE_MS) {
@@ -45,7 +55,7 @@ export class TrustedClock {
     return this.#isConfirmed;
   }
 
-  /** `host` has the host's own clocks. */
+  /** Returns the corrected time, given the host's uncorrected clocks. */
   read(host: Now): Now {
     const { monotonicMs } = host;
     const now = this.#agree(offsetOf(host), this.#offsetMs)
@@ -61,7 +71,7 @@ export class TrustedClock {
     return now.wallMs - witnessedMs <= this.#toleranceMs ? now : { ...now, witnessedMs };
   }
 
-  /** What this agent tells a member that asks. */
+  /** This agent's response to a member that asks for the time. */
   testimony(host: Now): TimeWitness {
     return {
       clockOffsetMs: offsetOf(host),
@@ -81,33 +91,42 @@ export class TrustedClock {
     return undefined;
   }
 
-  /** For an agent that starts among other members: `knownMs` is the latest time that its files prove. Undefined ends that limit. */
+  /**
+   * Caps timestamps while a starting agent waits for other members to confirm its time. `knownMs` is the latest time
+   * that has provably passed, for example according to the agent's files. Undefined removes the cap.
+   */
   limitTo(knownMs: number | undefined, { monotonicMs }: Now): void {
     this.#knownOffsetMs = knownMs === undefined || this.#isConfirmed ? undefined : knownMs - monotonicMs;
   }
 
-  /** The believed time has passed a check of the other tier. */
+  /** Marks the current time as confirmed, because the other tier (regional or global) has accepted it. */
   confirm(): void {
     if (!this.#isConfirmed) this.#trust(this.#offsetMs);
   }
 
-  /** Takes the answers of one round of questions, from different members. */
+  /** Decides which time to use after a round of requests. Each report must come from a different member. */
   hear(witnesses: readonly TimeWitness[], host: Now): void {
     if (witnesses.length === 0) return;
     const [own, theirs] = [offsetOf(host), witnesses.map(({ clockOffsetMs }) => clockOffsetMs)];
     const winner = [own, this.#offsetMs, ...theirs].find((it) => this.#hasMajority(it, [own, ...theirs]));
     if (winner !== undefined) return this.#trust(winner);
-    // The clocks disagree, so the times that the agents believe decide. One witness is not enough: two clocks can be wrong alike.
+    // The system clocks have no majority, so look for one among the agents' corrected times. A single agreeing member
+    // is not enough, because two clocks can be wrong in the same way.
     const steady = this.#beforeJumpMs ?? this.#offsetMs;
     const believed = witnesses.map(({ trustedOffsetMs, clockOffsetMs }) => trustedOffsetMs ?? clockOffsetMs);
     if (this.#hasMajority(steady, [steady, ...believed])) return this.#trust(steady);
+    // There is no majority of either kind. Keep a time that was confirmed earlier, or else adopt the earliest time that
+    // a peer has confirmed. Without either, cap timestamps at the earliest clock.
     const trusted = witnesses.flatMap(({ trustedOffsetMs }) => trustedOffsetMs ?? []);
     if (this.#isConfirmed) this.#disputedOffsetMs = trusted.find((it) => !this.#agree(it, steady));
     else if (trusted.length > 0) this.#trust(Math.min(...trusted));
     else this.#disputedOffsetMs = Math.min(...theirs);
   }
 
-  /** No member runs that could be asked. The host's clock may be right, as after a suspend, so only stamps stay with the former time. */
+  /**
+   * Adopts the host's clock when no other member is running. A jump may be correct, as after a suspend, so only
+   * timestamps keep following the time from before the jump.
+   */
   followHost(host: Now): void {
     this.#disputedOffsetMs = undefined;
     if (this.#agree(offsetOf(host), this.#offsetMs)) return;
@@ -129,7 +148,9 @@ export class TrustedClock {
   }
 }
 
-/** The time for stamps, and for anything that is removed or forgotten by its age. */
+/**
+ * A Unix time that is not in the future even if the clock is wrong. Use it for timestamps and to delete data by age.
+ */
 export function witnessedMsOf({ witnessedMs, wallMs }: Now): number {
   return witnessedMs ?? wallMs;
 }

@@ -1,7 +1,8 @@
 /**
- * UTF-8 with the platform's own encoder, which is ten times as fast as one in JavaScript on the text of rows. It is
- * pure and exists on every platform, so it is declared here for packages that have no platform types. Lone surrogates
- * are encoded as U+FFFD, and malformed bytes are decoded to it, so every input has a result.
+ * Encodes and decodes UTF-8 for the binary formats in `bytes.ts`. It uses the platform's `TextEncoder`, which is ten
+ * times as fast on row data as an encoder written in JavaScript. The class has no side effects and exists on every
+ * platform, but must be declared here because this package is compiled without platform types. Lone surrogates and
+ * malformed bytes become U+FFFD, so no input causes an error.
  */
 declare class TextEncoder {
   encodeInto(text: string, into: Uint8Array): { readonly written: number };
@@ -16,10 +17,13 @@ const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** The greatest number of bytes per UTF-16 unit. */
 export const UTF8_UNIT_BYTES_MAX = 3;
-/** Up to this length, the call of the encoder takes longer than the text. */
+/** Up to this length, copying ASCII text in a loop is faster than calling the encoder. */
 const SHORT = 36;
 
-/** Writes `text` at `offset`, where there must be room for its greatest length. Returns the number of bytes written. */
+/**
+ * Writes `text` at `offset`, and returns the number of bytes written. There must be room for `UTF8_UNIT_BYTES_MAX`
+ * bytes per UTF-16 unit.
+ */
 export function utf8Write(text: string, into: Uint8Array, offset: number): number {
   if (text.length <= SHORT && writeAscii(text, into, offset)) return text.length;
   return encoder.encodeInto(text, into.subarray(offset)).written;

@@ -1,13 +1,15 @@
 /**
- * A value as SQLite stores it. Integers are `bigint` and reals are `number`, so that 1 and 1.0 stay distinct and 64-bit
- * integers stay exact: equal tables must have equal bytes on every node.
+ * Represents a SQLite value in JavaScript, and converts it to the binary replication format and to JSON. Integers are
+ * `bigint` and reals are `number`, so that 1 and 1.0 stay distinct and 64-bit integers stay exact. This matters because
+ * equal tables must have identical bytes on every node.
  */
 import { type ByteReader, type ByteWriter, MalformedError } from "./bytes.js";
 
 export type SqlValue = null | bigint | number | string | Uint8Array;
 
+// The type tags of the binary encoding.
 const NULL = 0;
-const INTEGER_SMALL = 1; // zigzag varint within ±2^31, which covers nearly all integers
+const INTEGER_SMALL = 1; // A zigzag varint within ±2^31, which covers nearly all integers.
 const INTEGER = 2;
 const REAL = 3;
 const TEXT = 4;
@@ -50,12 +52,12 @@ export function readValue(reader: ByteReader, lengthMax: number): SqlValue {
   }
 }
 
-/** Greater than any real number: SQLite reads it as infinity, like every other reader. */
+/** A number too large for a double, which SQLite and other parsers read as infinity. */
 const INFINITY = "9e999";
 
 /**
- * A value for JSON readers. Integers beyond 2^53 become text, because they would be rounded. Bytes become an array of
- * numbers. JSON has no infinity, so that becomes text that a numeric column reads as infinity.
+ * Converts a value for JSON. Integers beyond 2^53 become strings, because a number would be rounded. Blobs become
+ * arrays of numbers. JSON has no infinity, so infinity becomes a string that a numeric column converts back.
  */
 export function valueToJson(value: SqlValue): string | number | null | number[] {
   if (typeof value === "bigint") {
@@ -67,7 +69,7 @@ export function valueToJson(value: SqlValue): string | number | null | number[] 
   return value instanceof Uint8Array ? [...value] : value;
 }
 
-/** About the memory that a value takes. */
+/** The approximate size of a value in memory, in bytes. */
 export function sizeOfValue(value: SqlValue): number {
   return typeof value === "string" || value instanceof Uint8Array ? value.length : 8;
 }

@@ -1,4 +1,8 @@
-/** Writes that go into a store, and the results that come out. The agent and the store share these types. */
+/**
+ * The types of writes to an agent's database, and of their results. Both the replication logic and the database use
+ * them, so they are defined here. A transaction that changes rows gets a sequence number (its version) and produces a
+ * `Change`, which is replicated to the other agents.
+ */
 import type { AppError } from "./app-error.js";
 import type { Change } from "./change.js";
 import type { Hlc } from "./hlc.js";
@@ -9,39 +13,45 @@ import type { SqlValue } from "./value.js";
 
 export interface Statement {
   readonly sql: string;
-  /** By position, or by name without the prefix. */
+  /** Positional parameters, or named parameters without their prefix (`id` for `:id`). */
   readonly params: readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
-  /** The values come from a user: each is converted by the rule of the column that it is stored in, or refused. */
+  /** Set for values from a user. Each value is then converted to the type of its target column, or rejected. */
   readonly typed?: true;
 }
 
 /**
- * What must be true of a row on this node before it is written. A version tag names one state of one row. Clients pass
- * it on unchanged.
+ * A precondition that a row must meet on this node before it is written. `at` requires one of the given version tags. A
+ * tag identifies one state of one row, like an ETag, and clients send it back unchanged.
  */
 export type RowCondition =
   | { readonly kind: "exists" }
   | { readonly kind: "absent" }
   | { readonly kind: "at"; readonly tags: readonly string[] };
 
-/** One whole row. Missing columns get their default. */
+/** A write of one whole row. Missing columns get their default values. */
 export interface RowWrite {
   readonly table: string;
   readonly values: Readonly<Record<string, SqlValue>>;
-  /** As for a statement. Names of columns may then be in any case. */
+  /** See `Statement.typed`. It also makes column names case-insensitive. */
   readonly typed?: true;
   readonly deleted?: boolean;
-  /** This member's worker takes the row over, whoever owns it. If the values name another worker, it passes on to that one. */
+  /**
+   * This member's worker takes ownership of the row, whoever owns it now. If the values name another worker, that
+   * worker becomes the owner.
+   */
   readonly claim?: true;
-  /** Only for the engine: a removal or a rescue, which acts for the row's worker, and leaves the row in its epoch. */
+  /**
+   * Writes on behalf of the row's owner, without starting a new ownership epoch. Only Patina itself sets this, when it
+   * deletes a removed worker's rows or writes them back.
+   */
   readonly asOwner?: true;
-  /** The row is left alone, without an error, if it was written or deleted after this stamp. */
+  /** Skips the write, without an error, if the row was written or deleted after this timestamp. */
   readonly unlessAfter?: Hlc;
   /** Checked inside the transaction. If it does not hold, the transaction fails with `version-mismatch`. */
   readonly condition?: RowCondition;
   /**
-   * Orders the row by this stamp and not by this node's clock. A summary row carries the generation and the high-water
-   * mark of its region, so that an older summary never overwrites a newer one, whichever node writes it.
+   * The timestamp to use instead of this node's clock. A row of the global index carries its region's generation and
+   * latest timestamp, so that older data never overwrites newer data, whichever router writes it.
    */
   readonly stamp?: { readonly epoch: number; readonly hlc: Hlc };
 }
@@ -51,12 +61,15 @@ export type Write =
   | {
       readonly kind: "statements";
       readonly statements: readonly Statement[];
-      /** Asked before each statement. The write fails with `sql-deadline` if it says true, or if the rows that the store then counts are too many. */
+      /**
+       * Checked before each statement. If it returns true, the write fails with `sql-deadline`. Setting it also makes
+       * the database count the rows that the statements visit, and fail in the same way if there are too many.
+       */
       readonly isLate?: () => boolean;
     }
   /** With `apps`, each changed row has to match one of these patterns, before and after the change. */
   | { readonly kind: "rows"; readonly rows: readonly RowWrite[]; readonly apps?: readonly string[] | undefined }
-  /** Rows that change their owner. Each must exist. */
+  /** Changes the owners of rows, all of which must exist. */
   | { readonly kind: "handoffs"; readonly handoffs: readonly Handoff[] };
 
 export interface ChangedRow {
@@ -77,8 +90,8 @@ export type WriteOutcome =
       readonly change: Change | undefined;
       readonly rows: readonly ChangedRow[];
       /**
-       * The row's new version tag, after a write of a single row. Absent if the row does not exist, or if there were
-       * several.
+       * The row's new version tag, after a write of a single row. Absent if the row does not exist, or if several rows
+       * were written.
        */
       readonly tag?: string;
     }
@@ -90,18 +103,23 @@ export interface EmptyVersions {
   readonly versions: Ranges;
 }
 
+/** The result of applying changes from other members. */
 export interface ApplyOutcome {
   /** The number of new changes, including quarantined ones. */
   readonly applied: number;
+  /** Changes that could not be applied, for example because they violate a constraint. */
   readonly quarantined: readonly { readonly change: Change; readonly reason: string }[];
-  /** Changes that do not follow the last applied one of their origin: there are two histories under one origin id. */
+  /** Changes whose hash does not continue their origin's hash chain, so two databases have written under one id. */
   readonly forked: readonly Change[];
   readonly rows: readonly ChangedRow[];
   /** Conflicts over the ownership of rows. */
   readonly conflicts: readonly OwnershipConflict[];
 }
 
-/** How many more rows a store may look up for one answer. The store counts it down, so that several origins can share it. */
+/**
+ * How many more rows the database may look up while it builds a response to a peer. The database decrements `left`, so
+ * one budget can be shared by the reads for several origins.
+ */
 export interface Lookups {
   left: number;
 }

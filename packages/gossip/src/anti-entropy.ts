@@ -1,7 +1,10 @@
 /**
- * Anti-entropy: about once a second, this member compares its versions with one peer and fetches the difference. This
- * alone makes the cluster converge; all other mechanisms only make it faster. This file chooses the peer and tracks
- * outstanding requests. It sends nothing itself.
+ * Schedules anti-entropy: about once a second, this member compares its versions (the numbered transactions of each
+ * writer, or origin) with one peer, and fetches those that it lacks. Anti-entropy alone makes the cluster converge; all
+ * other mechanisms only make that faster.
+ *
+ * This class chooses the peer for each round and tracks the outstanding requests. `Reconciliation`, in the
+ * `replication` package, sends the messages.
  */
 import { type NodeId, type Now, type OriginId, Ranges, type Rng } from "@patina/base";
 import type { GossipConfig } from "./config.js";
@@ -9,12 +12,15 @@ import type { OriginRanges } from "./frame.js";
 
 interface OpenRequest {
   readonly peer: NodeId;
-  /** Number of the request. A peer answers requests in order. */
+  /** The request's sequence number. A peer responds to requests in order. */
   readonly request: number;
   readonly versions: Ranges;
   /** After this time, other peers may be asked for the same versions. */
   readonly untilMs: number;
-  /** After this later time, the same peer may be asked again: it answers in order and may have a long queue. */
+  /**
+   * After this time, the same peer may be asked again. It can be later than `untilMs`, as the peer may have a long
+   * queue.
+   */
   readonly answeredByMs: number;
 }
 
@@ -22,8 +28,7 @@ export class AntiEntropy {
   readonly #config: GossipConfig;
   readonly #rng: Rng;
   /**
-   * When a round with each peer was last tried, whether or not it answered. A peer that never answers gets its turn,
-   * but no more.
+   * When each peer was last tried. Failed rounds count too, so that an unresponsive peer is not always next in line.
    */
   readonly #triedMs = new Map<NodeId, number>();
   /**
@@ -45,7 +50,7 @@ export class AntiEntropy {
     return this.#rng.between(this.#config.syncIntervalMinMs, this.#config.syncIntervalMaxMs);
   }
 
-  /** Counts a round. Returns whether it can be left out, because nothing has happened for long. */
+  /** Counts a round, and returns whether to skip it because the cluster has been idle for a long time. */
   skipsRound(hasNews: boolean): boolean {
     const { quietAfterRounds, quietRoundsPerSync } = this.#config;
     this.#quietRounds = hasNews || this.#round !== undefined ? 0 : this.#quietRounds + 1;
@@ -68,7 +73,7 @@ export class AntiEntropy {
     return peer;
   }
 
-  /** Starts a round with this peer out of turn: it has just connected, or has more to send. */
+  /** Starts a round out of turn, for a peer that has just connected or has more to send. */
   begin(peer: NodeId, now: Now): void {
     this.#begin(peer, now);
   }
@@ -95,8 +100,9 @@ export class AntiEntropy {
   }
 
   /**
-   * The peer has finished answering the oldest request, so versions it did not send may be requested again. Later
-   * requests stay open: if one answer closed them all, each answer would trigger them anew, without end.
+   * Closes the oldest request to a peer that has finished a response, so that versions it did not send can be requested
+   * again. Later requests stay open. If each response closed them all, they would be sent again after every response,
+   * in an endless loop.
    */
   onRepaired(peer: NodeId): void {
     let oldest = Infinity;
@@ -115,8 +121,8 @@ export class AntiEntropy {
   }
 
   /**
-   * Versions of an origin that are already requested. With `of`, versions requested from that peer count until its
-   * longer deadline.
+   * Returns the origin's versions that have already been requested. Requests to the peer `of` count until their longer
+   * deadline, `answeredByMs`.
    */
   requested(origin: OriginId, now: Now, of?: NodeId): Ranges {
     let ranges = Ranges.empty;

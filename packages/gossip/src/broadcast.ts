@@ -1,6 +1,8 @@
 /**
- * Broadcast pushes this member's changes as soon as they are committed. The first change leaves at once; changes of the
- * next few milliseconds leave together. This only reduces latency: anti-entropy delivers what a peer misses.
+ * Batches this member's newly committed changes before they are pushed to the other members. The first change is sent
+ * immediately, and opens a window of a few milliseconds. Changes within the window are sent together when it ends.
+ * Pushing only reduces latency, because a peer fetches anything that it misses in its periodic comparison
+ * (anti-entropy).
  *
  *   idle ──offer: send──► open ──offer: collect──► open ──wake: send the collected changes──► open … ──wake: nothing──► idle
  */
@@ -28,7 +30,10 @@ export class Broadcast {
     this.#config = config;
   }
 
-  /** A busy writer collects for longer, since each frame wakes every other member. Deletions do not wait that long. */
+  /**
+   * Adds newly committed changes. A busy writer uses a longer window, because each frame wakes every other member.
+   * Urgent changes (deletions) do not wait for that longer window.
+   */
   offer(changes: readonly Change[], isUrgent = false, isBusy = false): BroadcastStep {
     if (changes.length === 0) return NOTHING;
     this.#isBusy = isBusy;

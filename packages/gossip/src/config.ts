@@ -1,15 +1,25 @@
-/** Limits and timings of replication inside one cluster. */
+/**
+ * The limits and timings of replication within one cluster. Each database that writes is an origin, and numbers its
+ * transactions as versions; the latest version is its head. Members push new changes to each other immediately. They
+ * also compare their versions periodically and request the missing ones, which is called anti-entropy. PROTOCOL.md
+ * describes both mechanisms.
+ */
 export interface GossipConfig {
   /** Changes that follow one another within this time are sent together. The first change never waits. */
   readonly coalesceMs: number;
   /** A batch larger than this is sent without waiting. */
   readonly coalesceBytesMax: number;
-  /** A member is busy if so many frames, or its own commits, bring new changes within a window. */
+  /**
+   * A member is busy if it receives this many frames with new changes, or makes this many commits, in `busyWindowMs`.
+   */
   readonly busyFromFrames: number;
   readonly busyWindowMs: number;
-  /** A busy member sends the changes of this time in one frame, and applies them in one transaction. */
+  /** How long a busy member collects changes, in order to send them in one frame or apply them in one transaction. */
   readonly gatherMs: number;
-  /** With more origins, a report names only those that have changed in this period or the one before. */
+  /**
+   * With more origins than this, a member's report of its versions lists only the origins that changed in the current
+   * or previous period of `recentPeriodMs`.
+   */
   readonly wholeOriginsMax: number;
   readonly recentPeriodMs: number;
   /**
@@ -17,72 +27,81 @@ export interface GossipConfig {
    */
   readonly syncIntervalMinMs: number;
   readonly syncIntervalMaxMs: number;
-  /** After so many rounds without a change or a difference, only one round in `quietRoundsPerSync` compares. */
+  /** After this many rounds without a change or a difference, only one round in every `quietRoundsPerSync` is run. */
   readonly quietAfterRounds: number;
   readonly quietRoundsPerSync: number;
-  /** A round ends when the peer has not answered by then. It may be unable to send, so the next round tries another. */
+  /**
+   * How long a round waits for the peer's response. The peer may be unable to send, so the next round tries another.
+   */
   readonly syncTimeoutMs: number;
   /**
-   * Versions in one request. The next request asks for the rest, so a member that is far behind does not flood itself.
+   * The maximum number of versions in one request, so that a member that is far behind is not flooded by the response.
    */
   readonly wantVersionsMax: number;
   /** Requested versions are not requested from another peer before this time has passed. */
   readonly wantTimeoutMs: number;
-  /** Size limit of the answer to one request. */
+  /** The maximum size of the response to one request for versions. */
   readonly repairBytesMax: number;
-  /** Rows that are looked up for that answer in one step of the thread, also overwritten ones. The last version is always read whole. */
+  /**
+   * How many rows, including overwritten ones, are looked up for a response before the thread yields to other work. The
+   * last version of a step is always read in full.
+   */
   readonly repairLookupsMax: number;
-  /** The answer ends after so many steps, long before the peer stops waiting for it. */
+  /** The maximum number of such steps per response, which keeps the response well within the peer's timeout. */
   readonly repairStepsMax: number;
-  /** Size limit of a `changes` frame. */
+  /** The maximum size of a `changes` frame. */
   readonly frameBytesMax: number;
-  /** Capacity of the reorder buffers. Changes beyond it are dropped and fetched again later. */
+  /**
+   * The capacity for received changes that are waiting to be applied. Further changes are dropped and fetched later.
+   */
   readonly parkedBytesMax: number;
   readonly parkedVersionsMax: number;
-  /** The share of that capacity that a single origin may use. */
+  /** The fraction of that capacity that a single origin may use. */
   readonly parkedOriginShare: number;
-  /** Bytes that an origin may apply before it is the next origin's turn. */
+  /** How many bytes of one origin's changes are applied before the next origin gets its turn. */
   readonly turnBytes: number;
-  /** Larger clusters send changes through relays. */
+  /** Up to this cluster size, changes are sent directly. A larger cluster is split into groups, and uses relays. */
   readonly directMembersMax: number;
-  /** Per foreign group: contacts with a stream, and how many of them relay a change. */
+  /** How many members of each other group this member keeps a stream to. `relaysPerGroup` of them relay each change. */
   readonly contactsMax: number;
   readonly relaysPerGroup: number;
-  /** The second relay of a group gets only the heads of a batch larger than this, and of any batch of a busy member. */
+  /** If a batch is larger than this, or this member is busy, a group's second relay gets only the batch's heads. */
   readonly relayTwiceBytesMax: number;
-  /** Number of relayed versions remembered, so that none is relayed twice. */
+  /** How many relayed versions are remembered, so that none is relayed twice. */
   readonly relayedVersionsMax: number;
   /**
-   * In a large cluster, an advanced head is announced to `headsFanout` members. The writer, and a member that had to request the
-   * version, do so `headsRepeat` times.
+   * In a large cluster, new heads are announced to `headsFanout` members at this interval. The writer, and any member
+   * that had to request the version, announce it `headsRepeat` times.
    */
   readonly headsEveryMs: number;
   readonly headsFanout: number;
   readonly headsRepeat: number;
-  /** Delays before a missing version is requested from its first, second and third holder. */
+  /** The delays before the first, second and third request for a version that was announced but has not arrived. */
   readonly pullAfterMs: readonly number[];
-  /** Number of origins for which missing versions are tracked in this way. */
+  /** The maximum number of origins for which such announced versions are tracked. */
   readonly missingOriginsMax: number;
-  /** Rate and burst of the changes that this member pushes. */
+  /** The rate limit and the burst size for pushing this member's own changes. */
   readonly originBytesPerSecond: number;
   readonly originBurstBytes: number;
   /** A member that lacks more versions than this requests a snapshot of all rows instead. */
   readonly snapshotFromVersions: number;
   /**
-   * The same limit just after a snapshot. Fetching the versions written meanwhile is faster than another snapshot of
-   * the same size.
+   * Replaces `snapshotFromVersions` just after a snapshot. It is higher, because fetching the versions that were
+   * written during a snapshot is faster than reading another snapshot.
    */
   readonly snapshotAgainFromVersions: number;
-  /** Size of one snapshot piece, which is read, and merged, in a single step of the thread. */
+  /** The size of one piece of a snapshot. Each piece is read, and later merged, without yielding the thread. */
   readonly snapshotBytes: number;
   /**
-   * A change stamped further ahead of this clock waits until it is due, so that one fast clock does not advance all
-   * others.
+   * A change whose timestamp is more than this far in the future is delayed until it is due. Otherwise, one fast clock
+   * would advance the hybrid logical clocks of all members.
    */
   readonly aheadMaxMs: number;
   /** A clock further ahead than this raises an alarm. */
   readonly aheadAlarmMs: number;
-  /** Origins, and gaps per origin, accepted from a peer. They bound the memory that a forged frame can take. */
+  /**
+   * How many origins, and gaps per origin, a peer's frame may list. This limits the memory that a forged frame can use.
+   */
   readonly originsMax: number;
   readonly spansMax: number;
 }

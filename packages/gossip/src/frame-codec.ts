@@ -1,4 +1,8 @@
-/** The bytes of frames: a type byte and a body. PROTOCOL.md defines them, and tests pin them. */
+/**
+ * Encodes and decodes the frames that members exchange on replication streams; `frame.ts` explains what each means. A
+ * frame consists of a type byte and a body. PROTOCOL.md specifies the format, and tests pin the exact bytes, because
+ * agents of different releases must understand each other.
+ */
 import {
   ByteReader,
   ByteWriter,
@@ -23,6 +27,7 @@ import type { GossipConfig } from "./config.js";
 import type { Frame, OriginLink, OriginRanges, Report, SnapshotPiece, Start, UnknownFrame } from "./frame.js";
 import { readMarkFrame, writeMarkFrame } from "./mark-codec.js";
 
+/** The frames that every member must understand. A frame's type byte is its index in this list. */
 const KINDS = [
   "hello",
   "changes",
@@ -41,7 +46,7 @@ const KINDS = [
   "piece-want",
   "piece",
 ] as const;
-/** Frames that a release may ignore. Their order defines their types. */
+/** The frames that a release may ignore. A frame's type byte is `OPTIONAL_FROM` plus its index in this list. */
 const OPTIONAL_KINDS = [
   "start",
   "outlived",
@@ -60,21 +65,21 @@ const OPTIONAL_FROM = 128;
 
 const HASH_HEX = 16;
 const DIGEST_HEX = 64;
-/**
- * Takes the place of the digest while the sender's rows cannot be compared, for example with a change in quarantine.
- */
+/** Sent instead of the digest while the sender's rows cannot be compared, for example if a change is in quarantine. */
 export const NOT_COMPARABLE = "0".repeat(DIGEST_HEX);
 const NAME_BYTES_MAX = 256;
 const ADDRESS_BYTES_MAX = 256;
-/** Nodes in one `reach-want`. Only clusters small enough for direct streams ask. */
+/**
+ * The maximum number of nodes in a `reach-want`. Only clusters that are small enough for a full mesh send that frame.
+ */
 const NODES_MAX = 1024;
 const CURSOR_BYTES_MAX = 2 << 20;
-/** Databases of one node whose hash chains are reported to it. */
+/** The maximum number of entries in a `links` frame, which has one for each database that the receiver has had. */
 export const LINKS_MAX = 16;
-/** Far above the limit of a transaction. The store checks the content. */
+/** Far above the size limit of a transaction. The database validates the content of a change. */
 const CHANGE_BYTES_MAX = 16 << 20;
 
-/** One buffer for all frames: allocating one per frame would take a good part of the encoding time. */
+/** A shared buffer, because allocating one for each frame would take a large part of the encoding time. */
 const scratch = new ByteWriter(4096);
 
 export function encodeFrame(frame: Frame): Uint8Array {

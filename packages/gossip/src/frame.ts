@@ -1,49 +1,53 @@
 /**
- * Frames that members exchange on a stream: a type byte and a body. The transport keeps frame boundaries. Types from
- * 128 on are optional: a member ignores those it does not know, so newer releases can add some. PROTOCOL.md defines all
- * terms and limits.
+ * The types of the frames that members exchange on replication streams. A frame is a type byte and a body, and the
+ * transport preserves frame boundaries. Types from 128 on are optional: a member ignores those that it does not know,
+ * so newer releases can add more.
  *
- *   hello ──►           greeting: cluster, generation and node. Nothing is read before it
+ * An origin is a database that writes, a version is the number of one of its transactions, and its head is its latest
+ * version. PROTOCOL.md defines all other terms and the limits.
+ *
+ *   hello ──►           names the cluster, generation and node; no other frame is read before it
  *   ◄── hello
- *   start ──►           after each hello: start number and address of the sender's process
- *   links ──►           after each greeting: hash chain of the receiver's versions, as the sender knows it
+ *   start ──►           follows each hello, with the boot number and address of the sender's process
+ *   links ──►           follows the greeting, with the sender's hash of the receiver's own version history
  *
- *   changes ──►         pushed changes, or the answer to a want
+ *   changes ──►         pushed changes, or part of the response to a want
  *   relay ──►           pushed changes, to be forwarded to the members within an interval of the hash space
  *   heads ──►           the latest version of each origin that the sender holds
  *
- *   sum ──►             a round of anti-entropy: hash of the sender's version vector, and digest of its rows
+ *   sum ──►             starts a comparison, with a hash of the sender's version vector and a digest of its rows
  *   ◄── sum             if the hashes are equal: the digests must be equal, too
  *   ◄── holdings        otherwise: the whole version vector
- *   ◄── recent          or only its origins that have changed lately, and a hash of the others (protocol 2)
- *   holdings-want ──►   the others differ, too
+ *   ◄── recent          or only the origins that have changed recently, and a hash of the others
+ *   holdings-want ──►   requests the whole version vector, if that hash differs too
  *   want ──►            requests versions
- *   ◄── repairing       the following rows may depend on versions up to these
- *   ◄── changes, empty, repaired
- *   holdings ──►        so that the peer can request what it lacks
+ *   ◄── repairing       lists the versions that the following rows may depend on
+ *   ◄── changes
+ *   ◄── empty           lists requested versions whose rows have all been overwritten
+ *   ◄── repaired        ends the response
+ *   holdings ──►        lets the peer request what it lacks in turn
  *
- *   snapshot-want ──►   requests a piece of all rows, to merge them
- *   ◄── snapshot
- *   piece-want ──►      the same in protocol 2, where a piece does not repeat what the previous one has said
+ *   piece-want ──►      requests the next piece of a snapshot of all rows, in order to merge them
  *   ◄── piece
- *   differs ──►         asks the receiver to merge the sender's rows, which its versions do not explain
+ *   differs ──►         asks the receiver to merge the sender's rows, because versions do not account for them all
  *
- *   ◄── horizon         before an answer: the latest timestamp of a deletion that the sender has forgotten
- *   ◄── forgotten       before an answer: the versions whose deletions the sender has forgotten
- *   ◄── settled         before a piece: the versions that these deletions may have removed rows of
+ *   ◄── horizon         before a response: the latest timestamp of a tombstone that the sender has purged
+ *   ◄── forgotten       before a response: the versions whose tombstones the sender has purged
+ *   ◄── settled         before a piece: the versions that the sender held in full when it purged them
  *
- *   ◄── outlived        a later process runs with the receiver's node id: its frames are no longer read
+ *   ◄── outlived        a later process has the receiver's node id, so the receiver's frames are now ignored
  *   reach-want ──►      asks whether the receiver has streams to these nodes
  *   ◄── reach
  *
- *   mark-want ──►       asks for the receiver's latest version, to measure how current the sender's copy is (protocol 3)
+ *   mark-want ──►       asks for the receiver's latest version, to measure the sender's replication lag
  *   ◄── mark
+ *   ◄── lapses          in a large cluster: expired leases that other members have reported
  */
 import type { Change, ClusterId, Heads, Hlc, Holdings, NodeId, OriginId, Ranges } from "@patina/base";
 import type { Interval } from "./groups.js";
 import type { ProtocolRange } from "./protocol-range.js";
 
-/** Versions of an origin: requested, or known to be empty. */
+/** A set of one origin's versions, which are either requested or known to be empty. */
 export interface OriginRanges {
   readonly origin: OriginId;
   readonly versions: Ranges;
@@ -56,28 +60,29 @@ export interface OriginLink {
   readonly chain: bigint;
 }
 
-/** Flags of a member's report of what it holds. */
+/** The flags of the frames in which a member reports its versions. */
 export interface Report {
   readonly isReply: boolean;
   /**
-   * The reported versions are on disk and survive a power loss. Only then may others forget tombstones because of them.
+   * The reported versions are on disk and would survive a power loss. Peers purge tombstones only after such reports.
    */
   readonly isDurable: boolean;
 }
 
-/** One start of a node's process. The start with the greater boot number counts. */
+/** Identifies one start of a node's process. The start with the greater boot number takes precedence. */
 export interface Start {
   readonly boot: number;
   /** The address at which the process can be reached. */
   readonly address: string;
 }
 
-/** A part of a member's rows. */
+/** One piece of a snapshot of all of a member's rows. */
 export interface SnapshotPiece {
-  /** The requested start cursor. It tells a late answer from the expected one. */
+  /** The cursor from the request, which lets the receiver tell the expected piece from a late one. */
   readonly after: Uint8Array;
   /** The versions that the sender holds and has applied right now. */
   readonly holdings: Holdings;
+  /** For each origin, the latest version that the sender's rows may depend on. */
   readonly dependencies: Heads;
   /** Rows grouped by the version that wrote them. Other rows of the same version may be in another piece. */
   readonly changes: readonly Change[];
@@ -85,12 +90,12 @@ export interface SnapshotPiece {
   readonly next: Uint8Array;
 }
 
-/** The sender holds an origin up to `head`, which was that origin's latest version `ageMs` ago or less. */
+/** Says that the sender holds an origin's versions up to `head`, which was the latest version at most `ageMs` ago. */
 export interface Mark {
   readonly origin: OriginId;
   readonly head: number;
   readonly ageMs: number;
-  /** The sender has asked that member since, in vain. */
+  /** The sender has since asked the origin's node again, and is still waiting for the response or its versions. */
   readonly isLate?: true;
 }
 
@@ -101,13 +106,13 @@ export type Frame =
   | ({ readonly kind: "holdings"; readonly holdings: Holdings } & Report)
   /** `restHash` covers all origins that `holdings` does not name. */
   | ({ readonly kind: "recent"; readonly holdings: Holdings; readonly restHash: string } & Report)
-  /** Requests the `holdings` for a `recent` with these flags. */
+  /** Requests a full `holdings` frame in place of a `recent` frame that had these flags. */
   | ({ readonly kind: "holdings-want" } & Report)
   /** `previous` is the number of the last piece that the sender has merged, or 0. */
   | { readonly kind: "piece-want"; readonly after: Uint8Array; readonly previous: number }
   /**
-   * With a `previous` above 0, the holdings and announcements of that piece still hold and are left out, and `dependencies`
-   * has only the origins that have changed since.
+   * If `previous` is above 0, this piece continues the piece with that number. The holdings and the frames about purged
+   * tombstones are then not repeated, and `dependencies` lists only the origins that have changed since.
    */
   | ({ readonly kind: "piece"; readonly number: number; readonly previous: number } & SnapshotPiece)
   | { readonly kind: "want"; readonly wants: readonly OriginRanges[] }
@@ -117,20 +122,22 @@ export type Frame =
   | { readonly kind: "relay"; readonly interval: Interval; readonly changes: readonly Change[] }
   | { readonly kind: "heads"; readonly heads: Heads }
   | ({ readonly kind: "start" } & Start)
-  /** `isThere`: the later process has a stream to the sender right now. Otherwise the sender believes it gone. */
+  /** `isThere` is true if the later process is connected to the sender, and false if the sender believes it is gone. */
   | ({ readonly kind: "outlived"; readonly isThere: boolean } & Start)
-  /** `copy` is unused. It keeps its place in the bytes, and agents of 0.4.0 still fill it. */
+  /** `copy` is unused. It remains part of the encoding, and agents of 0.4.0 still set it. */
   | { readonly kind: "forgotten"; readonly heads: Heads; readonly copy: OriginId | undefined }
-  /** `applied` is unused and empty. It keeps its place in the bytes. */
+  /** `applied` is unused and empty, but remains part of the encoding. */
   | { readonly kind: "horizon"; readonly stamp: Hlc; readonly applied: Heads }
   | { readonly kind: "settled"; readonly heads: Heads }
   | { readonly kind: "differs" }
   | { readonly kind: "links"; readonly links: readonly OriginLink[] }
   | { readonly kind: "reach-want"; readonly nodes: readonly NodeId[] }
   | { readonly kind: "reach"; readonly reached: readonly NodeId[]; readonly unreached: readonly NodeId[] }
-  /** `stamp` means nothing to the receiver, which returns it. `nodes` are further members whose marks are wanted. */
+  /** `stamp` is the sender's time, which the response echoes. `nodes` are further members whose marks are requested. */
   | { readonly kind: "mark-want"; readonly stamp: number; readonly nodes: readonly NodeId[] }
-  /** The flags are those of the sender's copy. `heads` are some that have just advanced there. */
+  /**
+   * The flags describe the sender's replica. `heads` lists some origins for which the sender has just got new versions.
+   */
   | {
       readonly kind: "mark";
       readonly stamp: number;
@@ -140,18 +147,18 @@ export type Frame =
       readonly marks: readonly Mark[];
       readonly heads: Heads;
     }
-  /** Follows a `mark` in a large cluster, with the lapses of other members. */
+  /** Follows a `mark` in a large cluster, to pass on other members' reports of expired leases. */
   | { readonly kind: "lapses"; readonly stamp: number; readonly lapses: readonly ToldLapse[] };
 
-/** The sender's leases that have lapsed, while its copy still calls them running. */
+/** The leases that have expired at the sender, but whose expiry it could not write, for example on a full disk. */
 export interface LapseReport {
   /** One bit for each of the three registrars, and a fourth for all schedulers together. */
   readonly leases: number;
-  /** The sender has just started, so a lapse that it has told before may still hold. */
+  /** The sender has just started, so expiries that it reported before the restart may still apply. */
   readonly isPartial: boolean;
 }
 
-/** The `leases` of another member's report, which it made `ageMs` ago. */
+/** The `leases` bits that another member reported `ageMs` ago. */
 export interface ToldLapse {
   readonly node: NodeId;
   readonly leases: number;

@@ -1,6 +1,7 @@
 /**
- * Decides whether changes wait for each other. A frame wakes its receiver, and a transaction writes the same few pages, whether it
- * has one change or ten. So a busy member sends, and applies, the changes of a few milliseconds together.
+ * Detects when changes arrive fast enough to be worth batching. A frame wakes its receiver, and a transaction writes
+ * the same few pages, whether it has one change or ten. A busy member therefore collects changes for a few milliseconds
+ * before it sends or applies them. Replication uses one instance for local commits, and another for received frames.
  */
 import type { Now } from "@patina/base";
 import type { GossipConfig } from "./config.js";
@@ -9,7 +10,7 @@ export class Gathering {
   readonly #config: GossipConfig;
   #windowBeganMs = -Infinity;
   #arrivals = 0;
-  /** The last whole window was busy. */
+  /** Whether the arrival rate reached the threshold in the last complete window. */
   #wasBusy = false;
   #lastMs = -Infinity;
 
@@ -17,7 +18,10 @@ export class Gathering {
     this.#config = config;
   }
 
-  /** Counts a frame or a commit with new changes. Returns whether they wait. After a pause they never do. */
+  /**
+   * Counts a frame or a commit with new changes, and returns whether those changes should wait for a batch. The first
+   * changes after a pause never wait.
+   */
   onArrival(now: Now): boolean {
     const { busyWindowMs, busyFromFrames, gatherMs } = this.#config;
     const windowMs = now.monotonicMs - this.#windowBeganMs;

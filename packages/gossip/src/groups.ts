@@ -1,7 +1,9 @@
 /**
- * Splits a large cluster into about √N groups by the hash of node ids, so every member can compute every group without
- * being told. A group is an interval of the hash space. Relays are given the interval itself, so members need not agree
- * on the number of groups.
+ * Splits a large cluster of N members into about √N groups. A writer then sends each change to a few relays in every
+ * other group, instead of to all members (see `topology.ts`).
+ *
+ * A group is an interval of the hashes of node ids, so every member can compute the groups without coordination. A
+ * relay is told the interval itself, so members need not agree on the number of groups.
  */
 import { hash32, type NodeId } from "@patina/base";
 
@@ -12,7 +14,7 @@ export interface Interval {
 }
 
 const SPACE = 2 ** 32;
-/** The number of groups changes only when the cluster is this far outside the sizes that suit it. */
+/** The number of groups changes only when the cluster's size is outside the ideal range by these factors. */
 const SLACK_LOW = 0.7;
 const SLACK_HIGH = 1.4;
 

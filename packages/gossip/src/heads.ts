@@ -1,7 +1,9 @@
 /**
- * Head gossip: members announce the latest version they hold of each origin. Versions are numbered, so one number
- * replaces a list of message ids, and a member that lacks a version asks the announcing member for it. This repairs a
- * change that both relays lost within tens of milliseconds; anti-entropy would need about a second.
+ * Detects and repairs lost pushes quickly. Each writer (origin) numbers its changes as versions, and members announce
+ * the latest version that they hold of each origin, its head. One number thus replaces a list of message ids. A member
+ * that lacks an announced version requests it from the announcer. If both relays for a group of members lose a change,
+ * this repairs it within tens of milliseconds, whereas the periodic comparison (anti-entropy) would take about a
+ * second.
  *
  *   head advanced ──► announced to a few members: once, or three times if others may lack it, too ──► (nothing)
  *   missing version heard of ──20 ms──► ask its holder ──100 ms──► another holder ──300 ms──► left to anti-entropy
@@ -16,6 +18,7 @@ interface MissingVersions {
   dueMs: number;
 }
 
+/** A request to the member `from` for an origin's versions up to `head`. */
 export interface Pull {
   readonly origin: OriginId;
   readonly head: number;
@@ -27,7 +30,7 @@ export class HeadGossip {
   /** How many more times each origin's head is announced. */
   readonly #toTell = new Map<OriginId, number>();
   readonly #missing = new Map<OriginId, MissingVersions>();
-  /** The timer runs once more after the last head was taken, so an empty list does not mean that it has stopped. */
+  /** Whether the announcement timer is set. It fires once more after the last head, so an empty map does not tell. */
   #isScheduled = false;
 
   constructor(config: GossipConfig) {
@@ -35,9 +38,11 @@ export class HeadGossip {
   }
 
   /**
-   * Records that an origin's head has advanced. Returns true if announcing must be scheduled, because no timer
-   * runs. A version that this member had to request is probably missing in its whole group, and one of its own may have
-   * reached nobody. Any other has most likely reached all members, and announcing would cost more than the change itself.
+   * Records that an origin's head has advanced. Returns true if the caller must start the announcement timer.
+   *
+   * The head is announced several times if this member wrote the version, which may have reached nobody, or had to
+   * request it, in which case its whole group probably lacks it. Any other version has most likely reached all members,
+   * and repeating its head would cost more than the change itself.
    */
   noteAdvanced(origin: OriginId, isOwn: boolean): boolean {
     const isFirst = !this.#isScheduled;
@@ -47,7 +52,7 @@ export class HeadGossip {
     return isFirst;
   }
 
-  /** The heads to announce now. The caller sets its timer again, unless there are none. */
+  /** Returns the heads to announce now. Unless the result is empty, the caller must set the timer again. */
   takeDue(headOf: (origin: OriginId) => number): Heads {
     const heads = new Map<OriginId, number>();
     for (const [origin, times] of this.#toTell) {
@@ -107,7 +112,7 @@ export class HeadGossip {
       this.#missing.delete(origin);
       return;
     }
-    missing.holders.delete(holder); // Moves it to the end: the next request goes to another holder if there is one.
+    missing.holders.delete(holder); // Move the holder to the end, so that the next request goes to another one.
     missing.holders.add(holder);
     pulls.push({ origin, head: missing.head, from: holder });
     missing.tries++;

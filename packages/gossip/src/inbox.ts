@@ -1,12 +1,11 @@
 /**
- * Incoming changes on their way to the store. A version is applied only after all earlier versions of its origin, so a
- * reader never sees an origin's later write without the earlier one. Versions that arrive early wait in a bounded
- * reorder buffer. If the buffer is full, an origin's latest versions are dropped: they remain gaps, and anti-entropy
- * fetches them again.
+ * Queues the changes that arrive from other members until the database can apply them. Each writer (origin) numbers its
+ * changes as versions, and they are applied in that order, so a reader never sees a later write without the earlier
+ * ones. Versions that arrive out of order are parked in a bounded reorder buffer. If that is full, the origin's latest
+ * versions are dropped, and the periodic comparison with peers (anti-entropy) fetches them again.
  *
- * Changes are taken out in slices. Within a slice, origins take turns of a few kilobytes, so an origin that writes a
- * lot delays only itself. Origins that got nothing in one slice come first in the next, then new origins, then those
- * already served.
+ * The caller takes changes out in batches, called slices. Within a slice, origins take turns of a few kilobytes, so a
+ * heavy writer delays only its own changes.
  */
 import {
   type Change,
@@ -23,17 +22,19 @@ import type { GossipConfig } from "./config.js";
 import type { OriginRanges } from "./frame.js";
 import { type Arrival, ReorderBuffer, type SliceRoom, type Turn } from "./reorder-buffer.js";
 
+/** One slice of changes that are ready to be applied. */
 export interface Ready {
   readonly arrivals: Arrival[];
-  /** More versions can be applied at once. */
+  /** More versions are ready, so the caller should take another slice. */
   readonly more: boolean;
-  /** The next change of each origin whose timestamp is too far ahead. */
+  /** Changes that block their origin because their timestamp is too far in the future. */
   readonly early: readonly Change[];
 }
 
 /** Which origins a slice serves: `all`, or only `fresh` ones, from which no slice has taken anything yet. */
 export type SliceScope = "all" | "fresh";
 
+/** An origin's buffer, with the range of versions (`next` to `last`) that may be applied next. */
 interface Line {
   readonly origin: OriginId;
   readonly parked: ReorderBuffer;
@@ -55,7 +56,7 @@ export class Inbox {
     this.#config = config;
   }
 
-  /** Changes and empty ranges dropped because the inbox was full. Anti-entropy fetches them again. */
+  /** How many changes and ranges of empty versions were dropped because the inbox was full. */
   get droppedCount(): number {
     return this.#dropped;
   }
@@ -69,7 +70,7 @@ export class Inbox {
     const parked = this.#parkedOf(change.origin);
     if (parked.has(change.version)) return;
     const isNext = change.version === nextVersion(holdings.get(change.origin) ?? NO_HOLDING);
-    // The next version to apply is always accepted: it leaves at once, and all later ones depend on it.
+    // The next version to apply is accepted even if the buffer is full, because all later versions are waiting for it.
     if (!isNext && !this.#makeRoom(parked, change)) {
       this.#dropped++;
       return;
@@ -77,7 +78,10 @@ export class Inbox {
     this.#update(parked, change.origin, () => parked.add(change));
   }
 
-  /** Adds versions known to be empty. Beyond the limit, only the first ranges and the one that comes next are kept. */
+  /**
+   * Adds empty versions, whose rows have all been overwritten. If the buffer is full, it keeps only the first ranges
+   * and the range that is to be applied next.
+   */
   offerEmpty({ origin, versions }: OriginRanges, holdings: HoldingLookup): void {
     const parked = this.#parkedOf(origin);
     const all = parked.empties.union(versions);
@@ -103,11 +107,12 @@ export class Inbox {
   }
 
   /**
-   * Removes and returns the changes that can be applied now, in order per origin. An origin whose next change is
-   * stamped later than `latest` waits; the others do not. A slice has at most `bytesMax`, or a single larger change.
+   * Removes and returns the changes that can be applied now, in order per origin. If an origin's next change has a
+   * timestamp after `latest`, only that origin waits. A slice holds at most `bytesMax`, or a single larger change.
    */
   takeReady(holdings: HoldingLookup, bytesMax: number, latest: Hlc, served: SliceScope = "all"): Ready {
-    if (served === "all") this.#slices++; // A `fresh` slice skips no other origin, so it does not count.
+    // A `fresh` slice does not affect the other origins' turns, so it is not counted.
+    if (served === "all") this.#slices++;
     const arrivals: Arrival[] = [];
     const early: Change[] = [];
     let bytes = 0;
@@ -116,14 +121,14 @@ export class Inbox {
     while (waiting.length > 0) {
       const again: typeof waiting = [];
       for (const line of waiting) {
-        // Also runs when the slice is full, so that `early` lists every origin that waits for the clock.
+        // This runs even when the slice is full, so that `early` lists every origin that is waiting for the clock.
         const turn = this.#serve(line, { roomBytes: bytesMax - bytes, isFirst: bytes === 0 }, latest);
         for (const arrival of turn.arrivals) arrivals.push(arrival);
         bytes += turn.bytes;
         if (turn.early !== undefined) early.push(turn.early);
         if (!turn.more) continue;
-        // Either the slice is full, or the versions after a filled gap are held already. The next slice continues from
-        // the new holdings.
+        // Either the slice is full, or a gap has been filled and the versions after it are already held. In both cases,
+        // the next slice continues from the updated holdings.
         if (turn.arrivals.length === 0 || turn.next > line.last) more = true;
         else again.push({ ...line, next: turn.next });
       }
@@ -149,12 +154,14 @@ export class Inbox {
     return this.#byOrigin.get(origin) ?? new ReorderBuffer(origin, this.#slices);
   }
 
+  /**
+   * Orders the origins for a slice: first those that the last slice skipped, then new ones, then those that it served.
+   */
   #inTurn(served: SliceScope): [OriginId, ReorderBuffer][] {
     const waiting = [...this.#byOrigin].filter(
-      ([, { servedInSlice: servedIn }]) => served === "all" || servedIn === undefined,
+      ([, { servedInSlice }]) => served === "all" || servedInSlice === undefined,
     );
-    const rank = ({ createdInSlice: cameAfter, servedInSlice: servedIn }: ReorderBuffer): number =>
-      servedIn ?? cameAfter - 0.5;
+    const rank = ({ createdInSlice, servedInSlice }: ReorderBuffer): number => servedInSlice ?? createdInSlice - 0.5;
     return waiting.sort(([, a], [, b]) => rank(a) - rank(b));
   }
 
@@ -180,8 +187,9 @@ export class Inbox {
   }
 
   /**
-   * Drops later versions of the same origin to make room for an earlier one. Otherwise versions far ahead would keep
-   * out those they wait for, and the origin would advance by one version per answer.
+   * Drops later versions of the same origin to make room for an earlier one, and returns whether that succeeded.
+   * Otherwise, later versions could fill the buffer and keep out the ones that they are waiting for, so that the origin
+   * would advance by only one version per response.
    */
   #makeRoom(parked: ReorderBuffer, change: Change): boolean {
     while (this.#isFullFor(parked, changeBytes(change))) {

@@ -1,7 +1,8 @@
 /**
- * The frames of replication, and the decisions about them: what to push to whom, what to request, and what to hold back.
- * `PROTOCOL.md` describes the bytes. It must not touch a socket, a clock or the store, and must not change the encoding of a
- * released frame.
+ * The `gossip` package defines the frames of the replication protocol, and decides what to push to which member, what
+ * to request and what to delay. The `replication` package connects these decisions to the database. `PROTOCOL.md`
+ * specifies the wire format. This package must not use a socket, a clock or the database, and must never change the
+ * encoding of a released frame.
  */
 export { AntiEntropy } from "./anti-entropy.js";
 export { Broadcast, type BroadcastStep, packChanges } from "./broadcast.js";

@@ -1,4 +1,9 @@
-/** The bodies of `mark-want`, `mark` and `lapses`. */
+/**
+ * Encodes and decodes the bodies of the three frames with which members measure replication lag, for `frame-codec.ts`.
+ * A `mark-want` asks a peer for its latest transaction. The `mark` response contains marks, each of which says how
+ * current the peer is with one writer. A `lapses` frame passes on other members' reports of expired leases. See
+ * "Freshness" in PROTOCOL.md.
+ */
 import {
   type ByteReader,
   type ByteWriter,
@@ -11,10 +16,13 @@ import type { Frame, Mark, ToldLapse } from "./frame.js";
 
 type MarkFrame = Extract<Frame, { kind: "mark-want" | "mark" | "lapses" }>;
 
-/** Other members that one `mark` speaks of besides its sender, and its heads. So it fits into one packet on any path. */
+/**
+ * The maximum number of other members, and of heads, in a `mark` frame, so that it fits into one packet on any path.
+ */
 export const MARKS_MAX = 8;
-/** The same for `lapses`. */
+/** The maximum number of entries in a `lapses` frame, which must also fit into one packet. */
 export const LAPSES_MAX = 48;
+// The bits of a `mark` frame's flags byte.
 const STALE = 1;
 const STUCK = 2;
 const PARTIAL = 4;

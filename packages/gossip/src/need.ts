@@ -1,4 +1,8 @@
-/** Anti-entropy: which versions to request from a peer, given both version vectors. */
+/**
+ * Compares two members' version vectors (holdings), which list the transactions (versions) that each has from every
+ * writer (origin). Anti-entropy uses the result to decide what to request from a peer, and whether the peer needs
+ * anything in return.
+ */
 import {
   assert,
   type Holding,
@@ -11,8 +15,8 @@ import {
 import type { OriginRanges } from "./frame.js";
 
 /**
- * Versions in `theirs` that `mine` lacks, oldest first, at most `versionsMax` in all. `skip` returns versions that are
- * already on their way: in the reorder buffer, or requested from another peer.
+ * Returns up to `versionsMax` versions that `theirs` has and `mine` lacks, oldest first. `skip` returns the versions to
+ * leave out because they are already buffered, or requested from another peer.
  */
 export function needFrom(
   mine: HoldingLookup,
@@ -34,7 +38,7 @@ export function needFrom(
   return need;
 }
 
-/** Does `mine` hold any version that `theirs` lacks? */
+/** Whether `mine` holds any version that `theirs` lacks. */
 export function canHelp(mine: Iterable<readonly [OriginId, Holding]>, theirs: HoldingLookup): boolean {
   for (const [origin, holding] of mine) if (!versionsBeyond(holding, theirs.get(origin)).isEmpty) return true;
   return false;

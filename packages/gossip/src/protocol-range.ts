@@ -1,6 +1,7 @@
 /**
- * Protocol versions that this release speaks. A release keeps speaking the version of the release before it, so a
- * cluster can be upgraded member by member.
+ * The versions of the replication protocol that this release supports. Two members exchange their ranges when they
+ * connect, and need a version in common. Each release still supports the previous release's version, so that a cluster
+ * can be upgraded one member at a time.
  */
 
 /** The first and the last protocol version that a release speaks. */
@@ -9,7 +10,7 @@ export interface ProtocolRange {
   readonly newest: number;
 }
 
-/** Releases 0.3.0 and 0.4.0 speak version 3. Older releases do not, so their streams are refused. */
+/** Releases 0.3.0 and 0.4.0 speak version 3. Older releases do not, so their streams are rejected. */
 export const PROTOCOL: ProtocolRange = { oldest: 3, newest: 3 };
 
 /** Do both ends of a stream speak some common version? */

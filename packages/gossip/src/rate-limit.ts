@@ -1,7 +1,8 @@
 /**
- * Token bucket for the changes that this member pushes. Over the limit, writes continue but are no longer pushed: other
- * members hear only the head, and fetch the current rows. Versions overwritten meanwhile cost nothing, so a write storm
- * costs only as much as the rows it changed, and does not delay other origins.
+ * A token bucket that limits how fast this member pushes its own changes to its peers. Over the limit, writes still
+ * succeed, but peers are told only the latest transaction number, and fetch the current rows themselves. Rows that have
+ * been overwritten in the meantime are never sent. A write storm therefore costs only as much as the distinct rows that
+ * it changed, and does not delay other writers.
  */
 import type { Now } from "@patina/base";
 
@@ -26,7 +27,7 @@ export class RateLimit {
     const seconds = (now.monotonicMs - (this.#atMs ?? now.monotonicMs)) / 1000;
     this.#atMs = now.monotonicMs;
     this.#left = Math.min(this.#burstBytes, this.#left + seconds * this.#bytesPerSecond);
-    // A batch larger than the whole bucket may leave when the bucket is full. It takes the balance below zero.
+    // A batch that is larger than the whole bucket may be sent when the bucket is full. The balance then goes negative.
     const isThere = this.#left >= Math.min(bytes, this.#burstBytes);
     this.#isOver = !isThere || (this.#isOver && this.#left < this.#burstBytes / 2);
     if (this.#isOver) return false;

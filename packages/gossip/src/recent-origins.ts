@@ -1,6 +1,8 @@
 /**
- * Chooses the origins that a report names. Most origins of an old cluster are databases that no longer exist, and all members
- * agree on them. So a report names the origins that have changed in the last one or two periods, and has a hash of the rest.
+ * Shortens the version vector (holdings) that a member reports to its peers. The vector has an entry for every origin,
+ * which is a database that has written to the cluster. In an old cluster, most of these databases no longer exist, and
+ * all members agree on their entries. A short report therefore lists only the origins that have changed in the current
+ * or previous period, and adds one hash of all the others.
  */
 import { type HeldVersions, type Holdings, holdingsWithin, NO_HOLDING, type Now } from "@patina/base";
 import type { GossipConfig } from "./config.js";
@@ -8,7 +10,7 @@ import type { GossipConfig } from "./config.js";
 export class RecentOrigins {
   readonly #held: HeldVersions;
   readonly #config: GossipConfig;
-  /** The marks at which the last period and the present one began. */
+  /** The values of `held.revision` at the start of the previous period and of the current one. */
   #marks: readonly [last: number, present: number];
   #periodBeganMs: number | undefined;
 
@@ -18,14 +20,17 @@ export class RecentOrigins {
     this.#marks = [held.mark, held.mark];
   }
 
-  /** Call it regularly. */
+  /** Starts a new period if the current one is over. Must be called regularly. */
   age({ monotonicMs }: Now): void {
     if (monotonicMs - (this.#periodBeganMs ??= monotonicMs) < this.#config.recentPeriodMs) return;
     this.#periodBeganMs = monotonicMs;
     this.#marks = [this.#marks[1], this.#held.mark];
   }
 
-  /** Describes the present holdings, or those of an earlier mark. Undefined if naming all origins costs little more. */
+  /**
+   * Builds a short report of the current holdings, or of an `earlier` copy of them. Returns undefined if a full report
+   * would hardly be larger.
+   */
   describe(earlier?: {
     readonly mark: number;
     readonly holdings: Holdings;

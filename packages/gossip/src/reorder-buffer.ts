@@ -1,6 +1,8 @@
 /**
- * Reorder buffer for one origin: versions that arrived before their predecessors. It holds changes, and ranges of
- * versions known to be empty.
+ * Buffers the received changes of one writer (origin) until they can be applied in the order of their version numbers.
+ * It also holds ranges of empty versions, whose rows have all been overwritten since, so that only their numbers need
+ * recording. `Inbox` keeps one buffer per origin, and lets the buffers take turns to fill each batch of changes, called
+ * a slice.
  */
 import { type Change, changeBytes, type Hlc, type OriginId, type Range, Ranges } from "@patina/base";
 import type { OriginRanges } from "./frame.js";
@@ -17,7 +19,7 @@ export interface Turn {
   readonly early: Change | undefined;
   /** The version that follows the last arrival. */
   readonly next: number;
-  /** More versions can follow at once, or may once the gap after these is filled. */
+  /** Whether the buffer may have more versions that are ready for another turn or slice. */
   readonly more: boolean;
 }
 
@@ -34,11 +36,9 @@ export interface TurnLimits extends SliceRoom {
 
 export class ReorderBuffer {
   readonly #origin: OriginId;
-  /**
-   * Counters of inbox slices: how many had been taken when this buffer was created, and the last one that took
-   * something from it.
-   */
+  /** How many slices the inbox had taken when this buffer was created. */
   readonly createdInSlice: number;
+  /** The number of the last slice that took something from this buffer. */
   servedInSlice: number | undefined;
   readonly #changes = new Map<number, Change>();
   #versions = Ranges.empty;
@@ -107,7 +107,7 @@ export class ReorderBuffer {
     this.#empties = this.#empties.intersect(versions);
   }
 
-  /** Drops all versions below `version`: they are held by now. */
+  /** Drops all versions below `version`, because they have been applied. */
   forgetBelow(version: number): void {
     if (version <= 1) return;
     const below = Ranges.of(1, version - 1);
@@ -120,8 +120,8 @@ export class ReorderBuffer {
   }
 
   /**
-   * Removes and returns the versions from `next` to `last`, as far as they follow each other without a gap. Stops after
-   * about `turnBytes`, when the slice has no room left, and before a change stamped later than `latest`.
+   * Removes and returns consecutive versions from `next` up to `last`. It stops at a missing version, after about
+   * `turnBytes`, when the slice is full, or before a change whose timestamp is after `latest`.
    */
   take(next: number, last: number, { turnBytes, roomBytes, isFirst }: TurnLimits, latest: Hlc): Turn {
     const arrivals: Arrival[] = [];
@@ -136,7 +136,8 @@ export class ReorderBuffer {
         break;
       }
       const sizeBytes = change === undefined ? 0 : changeBytes(change);
-      isFull = bytes >= turnBytes || (bytes + sizeBytes > roomBytes && !(isFirst && bytes === 0));
+      const isFirstOfSlice = isFirst && bytes === 0;
+      isFull = bytes >= turnBytes || (bytes + sizeBytes > roomBytes && !isFirstOfSlice);
       if (isFull) break;
       const arrival = change === undefined ? this.#emptyFrom(version, last) : ({ kind: "change", change } as const);
       if (arrival === undefined) break;

@@ -1,4 +1,7 @@
-/** Remembers the last versions that this member has relayed, so that it forwards each only once. */
+/**
+ * Remembers the changes that this member has recently relayed to other members, so that it forwards each only once.
+ * When the cache is full, it forgets the oldest entry.
+ */
 import type { Change } from "@patina/base";
 
 export class SeenCache {
@@ -15,7 +18,10 @@ export class SeenCache {
       const id = `${origin}:${version}`;
       if (this.#seen.has(id)) return false;
       this.#seen.add(id);
-      if (this.#seen.size > this.#max) for (const oldest of this.#seen) return this.#seen.delete(oldest);
+      if (this.#seen.size > this.#max) {
+        const [oldest = id] = this.#seen;
+        this.#seen.delete(oldest);
+      }
       return true;
     });
   }

@@ -1,17 +1,18 @@
 /**
- * Causal stability: finds the versions that every member holds, so that their tombstones can be forgotten.
+ * Finds the stable versions (transactions), whose tombstones can safely be purged. `TombstoneGc` passes in each
+ * member's report of the versions that it holds from every writer (origin). A round ends when every replica has
+ * reported.
  *
  * It is not enough that all members hold a deletion. A member may have written the row before it received the deletion,
- * and that older write may still be on its way to a member that has already forgotten the tombstone. So stability takes
- * two rounds: versions that all members held in the first round are stable once all members hold every version that any
- * member held then.
+ * and that older write could bring the row back at a member that has already purged the tombstone. Causal stability
+ * therefore takes two rounds:
  *
- *   reports of all members ──► candidate: versions held by all, and versions held by any
- *   reports of all members, each with every version that any held ──► candidate is stable, next candidate
+ *   round 1: note the versions that all members hold (the candidate), and those that any member holds
+ *   round 2: once all members hold everything that any held in round 1, the candidate is stable, and the next begins
  *
- * Members report only versions that are on disk, because a member must not come back from a power loss with less than
- * it reported. Old reports remain valid: a copy keeps what it holds, and a member that lost its disk has a new copy. Only
- * a report's contribution to the round is kept, since a thousand members report in turn.
+ * Members report only versions that are on disk, so that a power loss cannot leave them with less than they reported.
+ * Old reports stay valid, because a replica never loses versions, and a member with a new disk counts as a new replica.
+ * Only the running minimum and maximum of the reports are kept, because a thousand members may report in one round.
  */
 import {
   coversHeads,
@@ -23,18 +24,18 @@ import {
   type OriginId,
 } from "@patina/base";
 
-/** Result of one round, waiting for a later round that makes it stable. */
+/** The result of one round, which becomes stable when a later round confirms it. */
 interface Candidate {
   readonly heldByAll: Heads;
   readonly heldByAny: Heads;
   readonly sinceMs: number;
-  /** Rounds in which some member lacked a version of `heldByAny`. */
+  /** The number of later rounds in which some member still lacked a version of `heldByAny`. */
   failures: number;
 }
 
 /**
- * A candidate that is not stable after this many rounds, and after the patience time, is replaced. A member that is
- * gone for good may have been the only one to hold a version it reported.
+ * A candidate is replaced if it is still not stable after this many rounds and after `patienceMs`. It might otherwise
+ * wait for ever, because the only member that held one of its versions may be permanently gone.
  */
 const FAILURES_MAX = 4;
 
@@ -44,31 +45,34 @@ export class Stability {
   readonly #patienceMs: number;
 
   /**
-   * `patienceMs`: the time that a candidate gets at least. In a busy cluster, members report new versions only as often
-   * as they sync to disk.
+   * `patienceMs` is the minimum time that a candidate gets to become stable. It is needed because members of a busy
+   * cluster report new versions only as often as they sync to disk.
    */
   constructor(patienceMs: number) {
     this.#patienceMs = patienceMs;
   }
 
-  /** Records that an enlisted copy holds these versions on disk. Only its first report in a round counts. */
+  /**
+   * Records that a replica, identified by its origin id, holds these versions on disk. Only its first report in a round
+   * counts.
+   */
   noteHeld(copy: OriginId, holdings: Holdings): void {
     this.#round.note(copy, holdings);
   }
 
-  /** The same for a copy that holds what this member holds now, except for the `listed` origins. */
+  /** Like `noteHeld`, for a replica that holds the same versions as this member, except for the `listed` origins. */
   noteAlike(copy: OriginId, listed: Holdings, mine: HeldVersions): void {
     this.#round.noteAlike(copy, listed, mine);
   }
 
-  /** Whether all `copies` have reported in this round. */
+  /** Whether all the given replicas have reported in this round. */
   isRoundOver(copies: readonly OriginId[]): boolean {
     return this.#round.isOf(copies);
   }
 
   /**
-   * Ends the round when all `copies` have reported, including those of members that are down. Returns the newly stable
-   * version per origin, or undefined if there is none.
+   * Ends the round if all the given replicas have reported, including those of members that are down. Returns the newly
+   * stable version of each origin, or undefined if nothing has become stable.
    */
   advance(copies: readonly OriginId[], { monotonicMs }: Pick<Now, "monotonicMs">): Heads | undefined {
     if (!this.#round.isOf(copies)) return undefined;
@@ -84,12 +88,12 @@ export class Stability {
   }
 }
 
-/** Per origin, the lowest gap-free version and the highest version among all reports. */
+/** Accumulates one round's reports. For each origin, it keeps the lowest gap-free version and the highest version. */
 class Round {
   readonly heldByAll = new Map<OriginId, number>();
   readonly heldByAny = new Map<OriginId, number>();
   readonly #reported = new Set<OriginId>();
-  /** The previous report. In a quiet cluster all members report the same object. */
+  /** The previous report. In an idle cluster, every report is the same object, so repeats can be skipped. */
   #last: Holdings | undefined;
   /** Set once a report has referred to this member's holdings. */
   #mine: HeldVersions | undefined;
@@ -101,8 +105,9 @@ class Round {
   }
 
   /**
-   * Holdings only grow. So for origins that such reports do not list, this member's holdings at the first of them are a lower bound,
-   * and those at the end of the round an upper bound. Both can only delay stability.
+   * Records a report that lists only some origins, and matches this member's holdings for the rest. Holdings only grow,
+   * so this member's holdings at the first such report are a lower bound for the unlisted origins, and those at the end
+   * of the round are an upper bound. Using these bounds can only delay stability, so it is safe.
    */
   noteAlike(copy: OriginId, listed: Holdings, mine: HeldVersions): void {
     if (this.#reported.has(copy)) return;

@@ -1,11 +1,12 @@
 /**
- * Chooses which members get a change directly and which get it through a relay.
+ * Decides which members this member keeps streams to, and how its changes reach all members.
  *
- *   up to 64 members   every member has a stream to every other and sends its changes directly
- *   more               members form about √N groups. A member has streams to its whole group and to a few contacts in each
- *                      other group. It sends a change to its group, and to two contacts of every other group as relays
+ * - With up to 64 members, every member has a stream to every other, and sends its changes directly.
+ * - A larger cluster of N members forms about √N groups. A member has streams to its whole group, and to a few contacts
+ *   in each other group. It sends a change directly to its own group, and to two contacts in each other group, which
+ *   relay it within their group.
  *
- * A group misses a change only if both relays fail; head gossip then reveals the gap (`heads.ts`).
+ * A group misses a change only if both relays fail. The announcements in `heads.ts` then reveal the gap.
  */
 import { hash32, type NodeId } from "@patina/base";
 import type { GossipConfig } from "./config.js";
@@ -13,8 +14,9 @@ import { groupCount, groupOf, type Interval, intervalOf, isWithin } from "./grou
 
 export interface Relay {
   readonly to: NodeId;
+  /** The range of node id hashes that makes up the relay's group. */
   readonly interval: Interval;
-  /** The second relay of a group. It gets only the heads of a large change. */
+  /** Whether this is the group's second relay, which gets only the version numbers of a large batch. */
   readonly isSecond: boolean;
 }
 
@@ -41,12 +43,14 @@ export class Topology {
     return this.#isLarge;
   }
 
-  /** Recomputes groups and contacts from the live members. Contacts that are not `isFit` are used last. */
+  /**
+   * Recomputes the groups and contacts from the live members. Members for which `mayRelay` is false are chosen last.
+   */
   update(up: readonly NodeId[], mayRelay: (node: NodeId) => boolean): void {
     const { directMembersMax } = this.#config;
     const size = up.length + 1;
-    // The limit for leaving this mode is lower than for entering it, so a member that comes and goes does not open a
-    // thousand streams.
+    // The threshold for leaving relay mode is lower than for entering it. Otherwise, one member that comes and goes
+    // would make the cluster open a thousand streams each time.
     this.#isLarge = size > (this.#isLarge ? directMembersMax * 0.75 : directMembersMax);
     if (!this.#isLarge) {
       this.#groups = 1;
@@ -68,13 +72,13 @@ export class Topology {
     this.#contacts = new Map([...byGroup].map(([group, nodes]) => [group, this.#ranked(nodes, mayRelay)]));
   }
 
-  /** Members to keep a stream to: the whole own group, and a spare contact per other group besides the two relays. */
+  /** The members to keep a stream to: this member's whole group, plus two relays and a spare in each other group. */
   streamPeers(): NodeId[] {
     const { contactsMax } = this.#config;
     return [...this.#ownGroup, ...[...this.#contacts.values()].flatMap((nodes) => nodes.slice(0, contactsMax))];
   }
 
-  /** The members that together reach the whole cluster right now. */
+  /** The direct recipients and the relays through which a change currently reaches the whole cluster. */
   routes(isReachable: (node: NodeId) => boolean): Routes {
     const relays: Relay[] = [];
     for (const [group, nodes] of this.#contacts) {
@@ -91,7 +95,8 @@ export class Topology {
   }
 
   /**
-   * Each member has its own order of preference, which spreads the relay work over a group. Unfit members come last.
+   * Orders a group's members by preference as relays. Each sender gets a different order, which spreads the work over
+   * the group. Members that should not relay come last.
    */
   #ranked(nodes: readonly NodeId[], mayRelay: (node: NodeId) => boolean): NodeId[] {
     const scored = nodes.map((node) => ({ node, mayRelay: mayRelay(node), score: hash32(`${this.#self}|${node}`) }));

@@ -1,4 +1,11 @@
-/** All times and limits of the failure detector, with the recommended value for one region and the reason for it. */
+/**
+ * The timings and limits of the membership protocol, which detects failed members with SWIM and Lifeguard. The defaults
+ * are the recommended values for one region.
+ *
+ * Members probe each other with pings. A member that does not respond is accused, which makes it a suspect, and is
+ * declared dead unless it refutes the accusation in time. Such news spreads by gossip, as rumours. Each member keeps a
+ * list of all members, its roster, in which dead and departed members remain for a while as tombstones.
+ */
 import { assert } from "@patina/base";
 
 export interface MembershipConfig {
@@ -6,106 +13,140 @@ export interface MembershipConfig {
    * In each interval, `probesPerInterval` members are probed at once. The interval is multiplied by 1 + the local health score.
    */
   readonly probeIntervalMs: number;
-  /** With three probes, a silent member is noticed within two intervals at any cluster size, for six datagrams a second. */
+  /** Three probes detect a failed member within two intervals at any cluster size, and cost six datagrams a second. */
   readonly probesPerInterval: number;
   /**
-   * Bounds of the wait for a direct ack, after which helpers are asked. Between them, the wait follows the peer's round-trip
-   * time.
+   * The bounds of the timeout for a direct ack, after which other members are asked to probe the target. Within the
+   * bounds, the timeout adapts to the peer's round-trip time.
    */
   readonly directTimeoutMinMs: number;
   readonly directTimeoutMaxMs: number;
-  /** Members asked to probe on our behalf. Three, so that one lossy link is not mistaken for a death. */
+  /**
+   * How many members (helpers) are asked to probe a target. With three, one lossy link is not mistaken for a failure.
+   */
   readonly helpersMax: number;
-  /** Probes that we run for others at a time. Further requests are dropped, and the asker counts that as our silence. */
+  /** How many probes this node runs for other members at once. Further requests are dropped without a response. */
   readonly relaysMax: number;
   /**
-   * How long a helper waits for the target. Must be shorter than the rest of the asker's interval, or its nack comes too late.
+   * How long a helper waits for the target. It must be shorter than the rest of the requester's probe interval, or the
+   * helper's nack would arrive too late.
    */
   readonly relayTimeoutMaxMs: number;
-  /** The shortest suspicion lasts the greater of this and `suspicionPerDecadeMs × log10 N`. Most stalls take less than 5 s. */
+  /**
+   * The minimum suspicion timeout is the greater of this and `suspicionPerDecadeMs × log10 N`, for N members. The
+   * default is 5 s, because most process stalls are shorter.
+   */
   readonly suspicionMinMs: number;
   readonly suspicionPerDecadeMs: number;
-  /** The longest suspicion, without any confirmation, is this many times as long as the shortest. */
+  /** If no other member confirms a suspicion, its timeout is the minimum multiplied by this factor. */
   readonly suspicionMaxFactor: number;
   /**
-   * Independent accusers that reduce a suspicion to its shortest time. With fewer than `confirmationsFrom` nodes, none is
-   * needed.
+   * How many further members must confirm a suspicion to reduce its timeout to the minimum. A cluster with fewer than
+   * `confirmationsFrom` members always uses the minimum.
    */
   readonly confirmations: number;
   readonly confirmationsFrom: number;
   /** The worst local health score. 0 is the best. */
   readonly localHealthMax: number;
-  /** A timer that is later than this means that this process stalled. The silence of others in the meantime proves nothing. */
+  /**
+   * If a timer fires more than this late, this process has stalled, and does not blame other members for missing acks.
+   */
   readonly lateTickMs: number;
   /**
-   * If timers are late by so much on average, the host is overloaded, and the node does its regular work at half the pace. Each
-   * further step slows it down more, up to the worst local health.
+   * If timers fire this late on average, the host is overloaded, and the node does its periodic work at half the rate.
+   * Each further multiple of this delay slows the work down more, up to `localHealthMax` steps.
    */
   readonly overloadStepMs: number;
-  /** Only in a cluster of this size. In a smaller one, rumours cost little, and deaths are noticed on time despite the load. */
+  /**
+   * The slowdown applies only from this cluster size on. In a smaller cluster, rumours are cheap, and failures are
+   * detected on time despite the load.
+   */
   readonly overloadFromMembers: number;
-  /** If more than `isolationFraction` of the last `isolationWindow` probes failed, the fault is on our side. */
+  /**
+   * The node considers itself isolated if more than `isolationFraction` of its last `isolationWindow` probes failed.
+   */
   readonly isolationWindow: number;
   readonly isolationFraction: number;
   /**
-   * An isolated node still accuses one member in this time. Otherwise the survivors of a disaster would never declare the
-   * others dead.
+   * An isolated node may still accuse one member per interval of this length. Otherwise, the survivors of a large
+   * outage would never declare the failed members dead.
    */
   readonly isolatedAccusationMs: number;
-  /** While there are rumours, `gossipFanout` members receive them in every interval, besides those that probes carry. */
+  /** While rumours are queued, they are sent to `gossipFanout` members at this interval. Probes carry rumours too. */
   readonly gossipIntervalMs: number;
   readonly gossipFanout: number;
   /** A rumour is sent `retransmitFactor × ceil(log10(N + 1))` times. */
   readonly retransmitFactor: number;
-  /** Rumours waiting to be sent. Beyond this, the one sent most often is dropped; exchanging rosters repairs what it missed. */
+  /**
+   * The size of the rumour queue. On overflow, the most-sent rumour is dropped, and a roster exchange makes up for it.
+   */
   readonly rumoursMax: number;
-  /** The size of a datagram before encryption, which adds 58 bytes. A total of 1,200 crosses every path without fragments. */
+  /** The maximum datagram size before encryption, which adds 58 bytes. 1,200 bytes in total avoid IP fragmentation. */
   readonly datagramBytesMax: number;
   readonly addressBytesMax: number;
   readonly apiBytesMax: number;
-  /** Known nodes, including tombstones. Beyond this, the oldest tombstone is dropped; without any, new nodes are ignored. */
+  /**
+   * The maximum number of known nodes, including tombstones. A further node replaces the oldest tombstone, or is
+   * ignored if there is none.
+   */
   readonly membersMax: number;
-  /** Between attempts to reach seeds that are not alive members. The attempts never end. */
+  /**
+   * The bounds of the delay between attempts to contact seeds that are not live members. The node never stops trying.
+   */
   readonly joinBackoffMinMs: number;
   readonly joinBackoffMaxMs: number;
-  /** Addresses called per attempt. The next attempt continues where this one ended. */
+  /** How many addresses each join attempt contacts. The next attempt continues with the following ones. */
   readonly joinFanout: number;
   /**
-   * One dead or left member is called in every interval. Only this reunites the halves of a healed partition, so it decides how
-   * soon they meet.
+   * How often the node contacts one dead or departed member. Nothing else reunites the two sides after a network
+   * partition, so this determines how soon they find each other.
    */
   readonly reconnectIntervalMs: number;
-  /** How long dead and left nodes are remembered. If this is too short, a late rumour can revive one. */
+  /** How long dead and departed nodes are remembered. If this is too short, a delayed rumour can revive such a node. */
   readonly tombstoneMs: number;
+  /** How often expired tombstones are removed. */
   readonly reapIntervalMs: number;
   /**
-   * Dead members whose addresses are still called after their tombstones have expired, since a cut may last longer. Beyond this,
-   * the member that was forgotten first is no longer called.
+   * How many dead members are still contacted after their tombstones have expired, because a network partition can
+   * outlast a tombstone. Beyond this limit, the oldest entry is dropped.
    */
   readonly forgottenMax: number;
-  /** The least time between two accusations, two exchanges of rosters, and two requested rosters sent to the same peer. */
+  /**
+   * These three are minimum intervals per peer: between accusations, roster exchanges, and responses to roster
+   * requests.
+   */
   readonly accusationIntervalMs: number;
   readonly exchangeIntervalMs: number;
   readonly rosterIntervalMs: number;
   /**
-   * Different rosters are expected while rumours are on their way. They are exchanged all the same after this time without any
-   * exchange.
+   * Rosters are expected to differ while rumours are spreading, so they are not exchanged then. After this long without
+   * any exchange, they are exchanged anyway.
    */
   readonly exchangeAnywayMs: number;
-  /** Datagrams per roster. A larger roster is sent in parts, one part per request, each starting at a random member. */
+  /**
+   * The maximum number of datagrams for one roster. Of a larger roster, each request gets a part with a random start.
+   */
   readonly rosterDatagramsMax: number;
-  /** Members that we inform directly when we leave. They inform the others. */
+  /** How many members this node notifies directly when it leaves. They pass the news on. */
   readonly leaveFanout: number;
-  /** A greater jump is refused: otherwise one bad record could leave a healthy node unable to refute accusations. */
+  /**
+   * The largest accepted increase of an incarnation number. Without a limit, one bad record could carry a number that a
+   * healthy node cannot exceed, so the node could never refute an accusation again.
+   */
   readonly incarnationJumpMax: number;
-  /** A member whose own thread lags by more than this gets no work for others. */
+  /** A member whose main thread lags by more than this is unfit: it is not given work for others, such as relaying. */
   readonly lagMaxMs: number;
-  /** A member that came back from the dead more than `flapsMax` times within the window gets none either. */
+  /**
+   * A member is also unfit if it returned after being declared dead more than `flapsMax` times within `flapWindowMs`.
+   */
   readonly flapsMax: number;
   readonly flapWindowMs: number;
   /** How far a boot number (Unix time in ms) may be ahead of this host's clock. */
   readonly bootAheadMs: number;
-  /** An ack counts only if it answers one of this many latest pings. Others are too old, or answer another member. */
+  /**
+   * How many recent pings are remembered. An ack that matches none is too old or meant for another node, and is
+   * ignored.
+   */
   readonly pingsRememberedMax: number;
 }
 
@@ -158,7 +199,7 @@ export const defaultMembershipConfig: MembershipConfig = {
   pingsRememberedMax: 1024,
 };
 
-/** Ten times as fast and with tiny limits, so that tests often reach cases that are rare in production. */
+/** Runs ten times as fast and has tiny limits, so that tests often reach cases that are rare in production. */
 export const testMembershipConfig: MembershipConfig = {
   ...defaultMembershipConfig,
   probeIntervalMs: 100,
@@ -194,7 +235,7 @@ export const testMembershipConfig: MembershipConfig = {
   flapWindowMs: 20_000,
 };
 
-/** The largest record without its address and API URL. */
+/** The maximum encoded size of a member record, excluding its address and API URL. */
 const RECORD_BYTES_MAX = 64;
 
 export function checkMembershipConfig(config: MembershipConfig): void {

@@ -1,13 +1,15 @@
 /**
- * Rumours waiting to be sent along with other datagrams: one per node, the least sent first. Each is sent a number of times
- * that grows with the logarithm of the cluster size (SWIM section 4.1). A rumour may still miss a member; comparing the hashes
- * of rosters detects that.
+ * The queue of rumours, which are news about a member's state that the `Outbox` piggybacks on outgoing datagrams. The
+ * queue holds at most one rumour per node, and prefers those that have been sent least often. The number of times that
+ * each is sent grows with the logarithm of the cluster size (SWIM section 4.1). If a rumour still misses a member, the
+ * comparison of member lists in `push-pull.ts` detects that.
  */
 import { assert, type NodeId } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
 
 interface QueuedRumour {
   readonly node: NodeId;
+  /** The member that suspects `node`, if the rumour is a suspicion. */
   readonly accuser: NodeId | undefined;
   timesSent: number;
 }
@@ -33,8 +35,8 @@ export class Dissemination {
   }
 
   /**
-   * Offers the rumours one by one until `take` returns false because one does not fit: the least sent first, and of these the
-   * newest. Each rumour taken counts as sent.
+   * Fills a datagram by passing rumours to `take` until it returns false because the datagram is full. The least-sent
+   * rumours come first, and among those the newest. Each rumour that is taken counts as sent.
    */
   fill(clusterSize: number, take: (node: NodeId, accuser: NodeId | undefined) => boolean): void {
     const timesSentMax = this.#config.retransmitFactor * Math.ceil(Math.log10(clusterSize + 1));

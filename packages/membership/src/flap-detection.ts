@@ -1,7 +1,9 @@
 /**
- * Detects members that should get no work for others, such as relaying probes or serving members that are behind. A member
- * whose own thread lags still answers probes, because its membership runs in a separate thread, and a member that dies and
- * returns again and again is alive most of the time. Neither is suspected of being dead; the others just do not rely on it.
+ * Detects members that are alive but unfit to do work for others, such as relaying or helping a member to catch up. A
+ * member is unfit if its main thread is lagging, or if it is flapping: repeatedly being declared dead and returning.
+ *
+ * Probes reveal neither problem. A lagging member responds to them from a separate thread, and a flapping member is
+ * alive most of the time. An unfit member is not suspected of being dead; the others just avoid relying on it.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
@@ -9,7 +11,7 @@ import type { Outbox } from "./outbox.js";
 
 interface Record {
   isLagging: boolean;
-  /** When the member came back from the dead, within the last `flapWindowMs`. */
+  /** The times at which the member returned after being declared dead, within the last `flapWindowMs`. */
   returnsMs: number[];
   isFit: boolean;
 }
@@ -17,7 +19,7 @@ interface Record {
 export class FlapDetector {
   readonly #config: MembershipConfig;
   readonly #outbox: Outbox;
-  /** Only members that have lagged or come back from the dead. */
+  /** Has entries only for members that have lagged or returned. */
   readonly #records = new Map<NodeId, Record>();
 
   constructor(config: MembershipConfig, outbox: Outbox) {
@@ -33,7 +35,7 @@ export class FlapDetector {
     this.#update(node, record, now);
   }
 
-  /** The node had been declared dead, and is back. */
+  /** Records that a node is back after it had been declared dead. */
   noteReturn(node: NodeId, now: Now): void {
     const record = this.#record(node);
     record.returnsMs.push(now.monotonicMs);
@@ -60,7 +62,7 @@ export class FlapDetector {
 
   #update(node: NodeId, record: Record, now: Now): void {
     const { flapWindowMs, flapsMax } = this.#config;
-    // The last few are enough to decide, and a node that flaps forever must not grow the list forever.
+    // Keep only enough entries to detect flapping, so that a node that keeps flapping cannot grow the list.
     record.returnsMs = record.returnsMs.filter((ms) => now.monotonicMs - ms < flapWindowMs).slice(-flapsMax - 1);
     const isFit = !record.isLagging && record.returnsMs.length <= flapsMax;
     if (isFit === record.isFit) return;

@@ -1,23 +1,28 @@
 /**
- * How far this node trusts its own observations of others. A node that is slow, overloaded or cut off finds all members silent,
- * and should conclude that the fault is its own. Lifeguard (Dadgar, Phillips, Currey, 2017), section IV.A. The isolation guard
- * goes further: if too many different probes fail, the node makes almost no accusations.
+ * Rates this node's own health, so that it does not blame other members for its own problems. To a node that is slow,
+ * overloaded or cut off, every member seems unresponsive. The worse its health score, the more slowly the node probes
+ * (Lifeguard, section IV.A; Dadgar, Phillips and Currey, 2017).
  *
- * Lifeguard's score falls with every answered probe, so it forgets an overload that lasts. Overloaded hosts then suspect each other
- * all the time, and the rumours add to their load. So the average delay of timers sets a floor for the score.
+ * Patina adds two rules to Lifeguard:
+ * - If too many recent probes have failed, the node considers itself isolated, and accuses almost no members of being
+ *   down.
+ * - The average delay of timers sets a minimum for the score. Lifeguard's score improves with every successful probe,
+ *   so it misses a lasting overload. Overloaded hosts would then keep suspecting each other, and the resulting gossip
+ *   would add to their load.
  */
 import { assert } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
 
-/** The average delay is that of about so many timers. None counts for more than so many steps, since a single stall is no overload. */
+/** The moving average of the delay covers roughly this many timers. */
 const TIMERS = 16;
+/** Caps one timer's delay, in multiples of `overloadStepMs`, so that a single stall does not count as an overload. */
 const STEPS_MAX = TIMERS - 1;
 
 export class LocalHealth {
   readonly #config: MembershipConfig;
   #score = 0;
   #averageLateMs = 0;
-  #outcomes: boolean[] = []; // Of the last `isolationWindow` probes; true if answered.
+  #outcomes: boolean[] = []; // Whether each of the last `isolationWindow` probes succeeded.
   #accusedMs = Number.NEGATIVE_INFINITY;
 
   constructor(config: MembershipConfig) {
@@ -29,12 +34,14 @@ export class LocalHealth {
     return this.isIsolated ? this.#config.localHealthMax : Math.max(this.#score, this.slowdown - 1);
   }
 
-  /** The factor for the times of gossip, direct acks and suspicions. It is 1 unless the host is overloaded. */
+  /** Multiplies the gossip interval and the ack and suspicion timeouts. It is 1 unless the host is overloaded. */
   get slowdown(): number {
     return 1 + Math.min(this.#config.localHealthMax, Math.floor(this.#averageLateMs / this.#config.overloadStepMs));
   }
 
-  /** Call it for one regular timer. Real timers also fire up to a millisecond early, which counts as on time. */
+  /**
+   * Records how late a periodic timer fired. Timers can also fire up to a millisecond early, which counts as on time.
+   */
   noteDelay(lateMs: number, clusterSize: number): void {
     const { overloadStepMs, overloadFromMembers } = this.#config;
     const boundedMs = Math.max(0, Math.min(lateMs, STEPS_MAX * overloadStepMs));
@@ -52,7 +59,10 @@ export class LocalHealth {
     this.#worsenBy(-1);
   }
 
-  /** `silentHelpers`: helpers that sent neither the answer nor a nack, which suggests that the fault is ours. */
+  /**
+   * Records a failed probe. `silentHelpers` counts the members that were asked to probe indirectly, but sent neither an
+   * ack nor a nack. Each of them suggests that the fault is on this node's side.
+   */
   probeFailed(silentHelpers: number): void {
     assert(silentHelpers >= 0, "helpers are counted");
     this.#record(false);
@@ -64,7 +74,7 @@ export class LocalHealth {
     this.#worsenBy(1);
   }
 
-  /** Whether a silent member may be accused now. If so, this counts as an accusation. */
+  /** Whether this node may accuse an unresponsive member now. A result of true is recorded as an accusation. */
   mayAccuse(nowMs: number): boolean {
     if (this.isIsolated && nowMs - this.#accusedMs < this.#config.isolatedAccusationMs) return false;
     this.#accusedMs = nowMs;

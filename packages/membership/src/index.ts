@@ -1,7 +1,7 @@
 /**
- * Which nodes are in the cluster, and which of them are alive: SWIM with Lifeguard, as a pure state machine. It owns probes,
- * suspicions and their datagrams. It must not depend on the store or on replication, since an agent with a busy database must not
- * look dead.
+ * The `membership` package tracks which nodes are in the cluster and which of them are alive. It implements SWIM with
+ * the Lifeguard extensions as a pure state machine, including probes, suspicions and their datagrams. It must not
+ * depend on the database or on replication, because an agent with a busy database must not look dead.
  */
 export { defaultMembershipConfig, type MembershipConfig, testMembershipConfig } from "./config.js";
 export { compareMembers, isAddress, isGone, isMember, type Member, type MemberState } from "./member.js";

@@ -1,6 +1,10 @@
 /**
- * The addresses to call in order to be in the cluster, at the start and later: seeds that are not alive members, members
- * remembered from before the restart, and dead members that the roster has forgotten. The calls never end, because a node that has lost all members cannot rely on being found.
+ * Chooses the addresses that a node contacts to join or rejoin its cluster. The candidates are the configured seeds,
+ * the members from before the last restart, and dead members that have expired from the member list (the roster).
+ * Addresses of live members are skipped.
+ *
+ * `Membership` keeps trying for as long as the node runs, because a node that has lost contact with all members cannot
+ * rely on them to find it.
  */
 import type { Rng } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
@@ -24,13 +28,15 @@ export class JoinAddresses {
     this.#backoffMs = config.joinBackoffMinMs;
   }
 
-  /** Members that left are not called: they call us when they return. */
+  /**
+   * Adds members that have expired from the roster. Those that left cleanly are skipped: they make contact on return.
+   */
   noteForgotten(members: readonly Member[]): void {
     const dead = members.filter(({ state }) => state === "dead");
     this.#forgotten = [...this.#forgotten, ...dead].slice(-this.#config.forgottenMax);
   }
 
-  /** The addresses to call now: at most `joinFanout`, in turns. */
+  /** Returns up to `joinFanout` addresses to contact now. Successive calls rotate through all candidates. */
   next(roster: Roster): string[] {
     const present = new Set(roster.present().map(({ address }) => address));
     present.add(roster.self.address);
@@ -53,8 +59,8 @@ export class JoinAddresses {
   }
 
   /**
-   * The time until the next attempt. It doubles up to the maximum, with jitter so that a restarted fleet does not call all at
-   * once.
+   * Returns the delay until the next attempt. It doubles up to the maximum, and has jitter so that the nodes of a
+   * restarted fleet do not all send at once.
    */
   delayMs(): number {
     const delayMs = this.#backoffMs * this.#rng.between(0.75, 1);

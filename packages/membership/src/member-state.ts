@@ -1,5 +1,7 @@
 /**
- * Decides the state of every other member, from received records and from this node's own failed probes.
+ * The SWIM state machine, which decides whether each other member is alive, suspect, dead or has left. `Membership`
+ * feeds it the member records that arrive by gossip (rumours) and this node's own failed probes. To accuse a member
+ * means to suspect it and tell it so. A running member refutes the accusation by increasing its incarnation number.
  *
  *                        ┌────────── refuted by itself: higher incarnation ──────────┐
  *                        ▼                                                           │
@@ -9,8 +11,9 @@
  *                        ▲                                                           └── leaves      │
  *                        └─────────────── from itself: higher incarnation or new boot ◄──────────────┘
  *
- * A member is never declared dead on hearsay: a report that a present member is dead counts as one more accusation, with the
- * shortest deadline. Otherwise the two halves of a healed partition would first declare each other's members dead.
+ * A report from another node never makes a live member dead immediately. It counts as one more accusation, with the
+ * minimum timeout. Otherwise, the two sides of a network partition would declare each other's members dead as soon as
+ * they reconnect.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
@@ -48,8 +51,8 @@ export class MemberStateMachine {
   }
 
   /**
-   * Handles a sender's record about itself. If a newer record contradicts it, the sender is told, since it could not refute
-   * that otherwise.
+   * Handles the record that a datagram's sender gives about itself. If this node has a newer record that contradicts
+   * it, the sender is told, because it cannot refute a record that it does not know about.
    */
   hearSender(sender: Member, now: Now): void {
     const offer = this.#roster.offer({ kind: "rumour", member: sender }, true, now);
@@ -62,7 +65,7 @@ export class MemberStateMachine {
   }
 
   /**
-   * Handles a record about another node that `reporter` passes on. False if the record is implausible; it then changes nothing.
+   * Handles a record about another node that `reporter` has passed on. Returns false if it is rejected as implausible.
    */
   hearRumour(rumour: Rumour, reporter: Member, now: Now): boolean {
     const { member, accuser } = rumour;
@@ -76,7 +79,7 @@ export class MemberStateMachine {
     return true;
   }
 
-  /** Called if our own probe found the member silent. */
+  /** Suspects a member that did not respond to this node's probe, or confirms an existing suspicion of it. */
   accuse(silent: Member, now: Now): void {
     const self = this.#roster.self.nodeId;
     const current = this.#roster.get(silent.nodeId)?.member;
@@ -105,7 +108,7 @@ export class MemberStateMachine {
     this.#outbox.accuse(node, undefined, now);
   }
 
-  /** This process stalled: all suspected members get the lost time back. */
+  /** Extends all suspicion timeouts by the time for which this process was stalled. */
   extend(lateMs: number): void {
     this.#suspicions.extend(lateMs);
   }
@@ -131,7 +134,7 @@ export class MemberStateMachine {
     if (previous?.state === "dead" && !isGone(member)) this.#flapDetector.noteReturn(nodeId, now);
   }
 
-  /** Treats the reported death of a present member as an accusation. False for other records. */
+  /** Treats a report that an alive or suspect member has died as an accusation. Returns false for any other record. */
   #hearReportedDeath(member: Member, reporter: Member, now: Now): boolean {
     const current = this.#roster.get(member.nodeId)?.member;
     if (current === undefined || isGone(current) || compareMembers(member, current) <= 0) return false;
@@ -143,11 +146,14 @@ export class MemberStateMachine {
     return true;
   }
 
+  /** Handles a rumour about this node, and refutes it if necessary. Returns false if the rumour is implausible. */
   #hearAboutSelf(member: Member, reporter: Member, now: Now): boolean {
     const self = this.#roster.self;
     if (member.boot > self.boot) {
       if (isGone(member)) this.#outbox.outlived(member.boot);
-      return isGone(member); // A later start that is alive is a copy of this node, and no record of ours could win over it.
+      // A later start that is still alive must be a clone of this node, and no record from this process could override
+      // it.
+      return isGone(member);
     }
     if (compareMembers(member, self) <= 0 || member.boot < self.boot) return true;
     this.#health.worsen();
@@ -157,7 +163,7 @@ export class MemberStateMachine {
     return true;
   }
 
-  /** Refutations reach an overloaded host late, so it waits longer for them. */
+  /** Starts a suspicion timer. An overloaded host uses a longer timeout, because it receives refutations late. */
   #suspect(node: NodeId, accuser: NodeId, now: Now): void {
     this.#arm(node, this.#suspicions.start(node, accuser, this.#roster.clusterSize, now, this.#health.slowdown), now);
   }

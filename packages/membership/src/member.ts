@@ -1,17 +1,17 @@
 /**
- * The record of one node's state, and which of two such records wins.
+ * Defines the record that the membership protocol keeps and gossips about each node, and validates its fields.
  *
- * Records about a node are totally ordered, and the greater one wins. So all nodes that have received the same records keep the
- * same one, in whatever order these arrived:
+ * Records about the same node are totally ordered, and the greater one wins. All nodes that have received the same
+ * records therefore keep the same one, regardless of the order of arrival.
  *
- *   compared first      │ why
+ *   order of comparison │ reason
  *   ────────────────────┼───────────────────────────────────────────────────────────────────────────────────────
  *   1 boot              │ a restarted process wins over every record of the previous one
- *   2 incarnation       │ only the node itself raises it, to refute an accusation
- *   3 rank of the state │ alive < suspect < dead < left: an accusation stands until it is refuted
- *   4 address, then api │ they differ within a boot only if a node was copied, and all members then still agree
+ *   2 incarnation       │ only the node itself increases it, to refute a claim that it is suspect or dead
+ *   3 rank of the state │ alive < suspect < dead < left: such a claim holds until the node refutes it
+ *   4 address, then api │ these differ within one boot only if the node was cloned; all members must still agree
  *
- * Das, Gupta and Motivala, "SWIM", 2002, section 4.2, with the boot number in front.
+ * This is the order of Das, Gupta and Motivala, "SWIM", 2002, section 4.2, with the boot number added in front.
  */
 import { isNodeId, type NodeId } from "@patina/base";
 
@@ -24,7 +24,7 @@ export type MemberState = "alive" | "suspect" | "dead" | "left";
 
 export interface Member {
   readonly nodeId: NodeId;
-  /** Greater with every start of the node's process; persisted before its first datagram. */
+  /** Increases with every start of the node's process. It is saved to disk before the first datagram is sent. */
   readonly boot: number;
   readonly incarnation: number;
   readonly state: MemberState;
@@ -45,12 +45,12 @@ export function compareMembers(a: Member, b: Member): number {
   return 0;
 }
 
-/** The record that wins. Commutative, associative and idempotent. */
+/** Returns the record that wins. The operation is commutative, associative and idempotent. */
 export function mergeMembers(a: Member, b: Member): Member {
   return compareMembers(a, b) >= 0 ? a : b;
 }
 
-/** Dead and left nodes are kept as tombstones, so that late rumours cannot revive them. */
+/** Whether the node is dead or has left. Its record is then kept as a tombstone, so delayed gossip cannot revive it. */
 export function isGone(member: Member): boolean {
   return member.state === "dead" || member.state === "left";
 }
@@ -65,8 +65,9 @@ export function isMember(value: unknown): value is Member {
 }
 
 /**
- * Whether `text` is an address that all members can use: `host:port` with an IPv4 address, an IPv6 address in brackets and
- * without a zone, or an ASCII name, and a port from 1 to 65535. Members dial it as part of a URL, which accepts nothing else.
+ * Whether `text` is a `host:port` address that all members can use. The host must be an IPv4 address, an IPv6 address
+ * in brackets and without a zone, or an ASCII name. The port must be from 1 to 65535. Members put the address into a
+ * URL to connect, and URLs accept nothing else.
  */
 export function isAddress(text: string): boolean {
   const [, v6, host = "", port] = /^(?:\[([^\]]*)\]|([^:]*)):(\d{1,5})$/.exec(text) ?? [];
@@ -78,7 +79,7 @@ const V4 = /^((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?!$)|$)){4}$/;
 const LABEL = /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i;
 const NAME_CHARACTERS_MAX = 253;
 
-/** A name that ends in a number would be read as an IPv4 address. */
+/** Whether `host` is a valid DNS name. Its last label must not be a number, or a URL parser would read it as IPv4. */
 function isName(host: string): boolean {
   const labels = host.replace(/\.$/, "").split(".");
   const isNumber = /^(\d+|0x[0-9a-f]*)$/i.test(labels.at(-1) ?? "");

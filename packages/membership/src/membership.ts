@@ -1,10 +1,18 @@
 /**
- * One node's view of the cluster's members: SWIM over datagrams (Das, Gupta and Motivala, 2002) with Lifeguard's extensions.
- * This file only passes inputs to the parts that decide, and returns their effects.
+ * The entry point of the membership protocol, which tracks the cluster's members and detects failures. It implements
+ * SWIM over datagrams (Das, Gupta and Motivala, 2002) with the Lifeguard extensions.
  *
- *   datagram ─► message ─► member-state ─► roster                    probe, relay ─► member-state
- *                            └─► suspicion                           health: does this node trust its own observations?
- *   outbox: datagrams filled with rumours, timers, member events     join: addresses to call, at the start and later
+ * The class does no I/O. Its driver (the daemon or the simulator) passes each event to `handle`, and carries out the
+ * returned effects, such as sending a datagram or setting a timer. This file routes the events to the files that make
+ * the decisions:
+ *
+ *   datagram ─► message ─► member-state ─► roster (the member list)
+ *                            ▲   └─► suspicion
+ *                      probe, relay
+ *
+ * - `health` decides how far this node trusts its own observations.
+ * - `outbox` collects the effects: timers, member events, and datagrams filled with rumours (news about members).
+ * - `join` chooses the addresses to contact, both at startup and later.
  */
 import { assert, type ClusterId, MalformedError, type NodeId, type Now, type Rng, unreachable } from "@patina/base";
 import { checkMembershipConfig, type MembershipConfig } from "./config.js";
@@ -25,13 +33,15 @@ export type MembershipInput =
   | { readonly kind: "datagram"; readonly from: string; readonly bytes: Uint8Array }
   | { readonly kind: "wake"; readonly timer: MembershipTimer }
   | { readonly kind: "leave" }
-  /** An authenticated stream frame from the node arrived, which proves as much as an ack. */
+  /** An authenticated frame arrived on a replication stream from the node. Like an ack, it proves the node alive. */
   | { readonly kind: "heard"; readonly node: NodeId }
-  /** The node's stream broke, and its port refuses connections: its process has ended, or the path to it is broken. */
+  /**
+   * The node's stream broke and its port refuses connections, so its process has exited or the network path is broken.
+   */
   | { readonly kind: "unreachable"; readonly node: NodeId }
-  /** A member may listen at this address. It is called once, like a seed. */
+  /** A member may be listening at this address. It is contacted once, in the same way as a seed. */
   | { readonly kind: "call"; readonly address: string }
-  /** How long this node's own work has been waiting. Other members learn this with every ack. */
+  /** How far this agent's main thread is lagging. Every ack reports the value to other members. */
   | { readonly kind: "lag"; readonly lagMs: number };
 
 export interface MembershipOptions {
@@ -45,7 +55,9 @@ export interface MembershipOptions {
   };
   /** Addresses to join through. Our own address among them is ignored. */
   readonly seeds: readonly string[];
-  /** `members()` of an earlier run. Tombstones are kept, and the other members are called. */
+  /**
+   * The result of `members()` before the restart. Dead and departed members stay recorded, and the rest are contacted.
+   */
   readonly remembered?: readonly Member[];
   readonly config: MembershipConfig;
   readonly rng: Rng;
@@ -92,8 +104,9 @@ export class Membership {
   }
 
   /**
-   * Handles one input. Before `start` and after `leave`, all other inputs are ignored. The driver must read all waiting
-   * datagrams before it delivers a wake, so that a member is not found silent whose answer has already arrived.
+   * Handles one input, and returns the effects to carry out. Inputs before `start` and after `leave` are ignored. The
+   * driver must deliver all pending datagrams before a timer (`wake`), or a member whose ack has already arrived could
+   * be suspected.
    */
   handle(input: MembershipInput, now: Now): MembershipEffect[] {
     if (input.kind === "start") this.#start(now);
@@ -115,13 +128,16 @@ export class Membership {
     return this.#roster.present();
   }
 
-  /** The smoothed round trip to each present member that has answered a probe. */
+  /** The smoothed round-trip time to each alive or suspect member that has responded to a probe. */
   roundTripsMs(): Map<NodeId, number> {
     const all = this.#roster.present().map(({ nodeId }) => [nodeId, this.#roster.get(nodeId)?.rtt.smoothedMs] as const);
     return new Map(all.flatMap(([nodeId, ms]) => (ms === undefined ? [] : [[nodeId, ms]])));
   }
 
-  /** Present members whose own datagrams do not arrive. Their streams, or the word of others, keep them alive. */
+  /**
+   * The members whose datagrams are not reaching this node. They still count as live because of their replication
+   * streams or other members' reports.
+   */
   unheard(): NodeId[] {
     const isUnheard = (node: NodeId): boolean => (this.#roster.get(node)?.unansweredPings ?? 0) >= UNHEARD_AFTER_PINGS;
     return this.#roster.present().flatMap(({ nodeId }) => (isUnheard(nodeId) ? nodeId : []));
@@ -188,7 +204,8 @@ export class Membership {
       return;
     }
     const { sender, messages } = datagram;
-    if (sender.nodeId === this.#roster.self.nodeId) return; // We called ourselves: a seed address turned out to be our own.
+    // One of the seed addresses turned out to be this node's own.
+    if (sender.nodeId === this.#roster.self.nodeId) return;
     this.#memberStates.hearSender(sender, now);
     const known = this.#roster.get(sender.nodeId);
     if (known !== undefined) known.unansweredPings = 0;
@@ -198,15 +215,15 @@ export class Membership {
   }
 
   /**
-   * Whether the datagram was meant for this node. The encryption proves the sender, not the receiver, so a datagram recorded on
-   * its way to another node can be replayed here, and is no sign of life.
+   * Whether the message was provably addressed to this node. Encryption authenticates only the sender, so a datagram
+   * that was captured on its way to another node could be replayed here. That must not count as a sign of life.
    */
   #isMeantForUs(message: Message, sender: Member): boolean {
     if (message.kind === "ack") return this.#outbox.isAnswer(message.seq, sender.nodeId);
-    return message.kind === "ping"; // Datagrams with a ping for another node were refused before.
+    return message.kind === "ping"; // `#readDatagram` has already rejected pings for other nodes.
   }
 
-  /** The datagram, or the reason to refuse it. */
+  /** Decodes and validates a datagram. Returns the reason if it is rejected. */
   #readDatagram(bytes: Uint8Array, now: Now): Datagram | RefusedReason {
     if (bytes.length > this.#config.datagramBytesMax) return "oversized";
     const datagram = this.#decode(bytes);
@@ -234,8 +251,10 @@ export class Membership {
         return this.#outbox.send(sender.address, [ack], now);
       }
       case "ack":
-        if (!this.#outbox.isAnswer(message.seq, sender.nodeId)) return; // Too late, or an answer to another member.
-        // An older process, started from an old copy of the node's disk, does not answer for the later one.
+        // The ack is too late, or meant for another member.
+        if (!this.#outbox.isAnswer(message.seq, sender.nodeId)) return;
+        // An ack from an older process, started from an old copy of the node's disk, does not prove the latest one
+        // alive.
         if (!this.#isLatestBoot(sender)) return;
         this.#probe.onAck(sender.nodeId, message.seq, now);
         this.#relays.onAck(sender.nodeId, message.seq, now);
@@ -312,8 +331,9 @@ export class Membership {
   }
 
   /**
-   * Calls one dead or left member, since no other message reaches it. A dead member may only have been unreachable. A member
-   * that left may be back with an old disk and a lower boot number, so that its records are ignored until it is told.
+   * Contacts one random dead or departed member, since no other message is sent to such members. A dead member may only
+   * have been unreachable. A departed member may be back with an old disk and a lower boot number, and would be ignored
+   * until it learns of that.
    */
   #reconnect(now: Now): void {
     const gone = this.#rng.pick(this.#roster.gone());
@@ -332,7 +352,7 @@ export class Membership {
     if (known.member.state !== "alive") this.#outbox.accuse(node, this.#memberStates.accuserOf(node), now);
   }
 
-  /** The suspicion begins at once instead of with the next probe, and lasts as long as any other. */
+  /** Suspects the member immediately, without waiting for a probe. The usual suspicion timeout applies. */
   #onUnreachable(node: NodeId, now: Now): void {
     const known = this.#roster.get(node);
     if (known !== undefined) this.#memberStates.accuse(known.member, now);
@@ -356,8 +376,8 @@ export class Membership {
   }
 
   /**
-   * A late timer means that this process stalled. It read nothing meanwhile, so the silence of others proves nothing, but its
-   * own health is in doubt.
+   * Detects from a late timer that this process has stalled. It read no datagrams during the stall, so it cancels its
+   * probes, extends its suspicions and lowers its own health instead of blaming other members.
    */
   #checkLate(timer: MembershipTimer, now: Now): void {
     const lateMs = now.monotonicMs - timer.atMs;

@@ -1,5 +1,6 @@
 /**
- * The format of a datagram: its sender, then any number of messages.
+ * Encodes and decodes the datagrams of the membership protocol (SWIM). A datagram consists of a header that describes
+ * its sender, followed by any number of messages.
  *
  *   magic u8 · version u8 · clusterTag u32 · sender record · message*          (see `base/bytes.ts` for varint, text)
  *
@@ -13,8 +14,9 @@
  *     6 roster-request  (nothing)
  *     7 rumour          record · accuser 16 bytes if suspect · ageMs varint if dead or left
  *
- * Every datagram has the full record of its sender. So no sender is unknown, and every datagram refutes older accusations of
- * its sender. A ping names its target, because addresses are reused.
+ * Every datagram carries its sender's full record. The receiver therefore always knows the sender, and any datagram
+ * refutes older claims that the sender is suspect or dead. A ping names its target, because another node may have taken
+ * over the target's address.
  */
 import {
   ByteReader,
@@ -28,18 +30,21 @@ import {
 } from "@patina/base";
 import { isAddress, type Member, type MemberState } from "./member.js";
 
+/** News about one member's state, which is passed on by gossip. */
 export interface Rumour {
   readonly kind: "rumour";
   readonly member: Member;
-  /** The member that found a suspect silent. Different accusers confirm a suspicion. */
+  /** The member whose probe of the suspect failed. Rumours with different accusers confirm a suspicion. */
   readonly accuser?: NodeId;
-  /** How long the node has been dead or left, so that all members forget it at about the same time. */
+  /** How long ago the node died or left, so that all members forget it at about the same time. */
   readonly ageMs?: number;
 }
 
 export type Message =
   | { readonly kind: "ping"; readonly seq: number; readonly target: NodeId; readonly rosterHash: number }
-  /** `lagMs`: how long the sender's own work has been waiting, although its membership answers. */
+  /**
+   * `rosterHash` is the hash of the sender's member list, and `lagMs` is how far the sender's main thread is lagging.
+   */
   | { readonly kind: "ack"; readonly seq: number; readonly rosterHash: number; readonly lagMs: number }
   | { readonly kind: "ping-request"; readonly seq: number; readonly target: NodeId; readonly address: string }
   | { readonly kind: "relayed-ack"; readonly seq: number; readonly target: NodeId }
@@ -70,10 +75,10 @@ const KINDS: Readonly<Record<Message["kind"], number>> = {
   rumour: 7,
 };
 
-/** Reused, since a buffer for each message would cost more than the message. */
+/** A shared buffer, because allocating one for each message would cost more than encoding the message. */
 const scratch = new ByteWriter();
 
-/** The beginning of every datagram of `sender`. Encoded messages follow it. */
+/** Encodes the header of a datagram from `sender`. The caller appends the encoded messages. */
 export function encodeHeader(cluster: ClusterId, sender: Member): Uint8Array {
   const writer = scratch.reset().u8(MAGIC).u8(VERSION).u32(clusterTag(cluster));
   writeRecord(writer, sender);

@@ -1,6 +1,8 @@
 /**
- * Collects everything that a step sends and schedules, until the step returns it. Fills each datagram with rumours up to its
- * limit, and remembers the current timer of each periodic task, so that older timers have no effect.
+ * Collects the effects of one step of the membership protocol, such as datagrams to send and timers to set, until
+ * `Membership.handle` returns them to the code that does the I/O (the driver). It fills the spare room in each datagram
+ * with rumours, which are news about members' states. It also remembers the latest timer of each periodic task, so that
+ * superseded timers can be ignored when they fire.
  */
 import { assert, type ClusterId, type NodeId, type Now, type Rng } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
@@ -11,7 +13,7 @@ import type { Roster } from "./roster.js";
 
 type Periodic = "probe" | "gossip" | "join" | "reconnect" | "reap";
 
-/** `atMs`: when the timer was due on the monotonic clock. The delay reveals a stall. */
+/** `atMs` is when the timer is due on the monotonic clock. A timer that fires much later reveals a process stall. */
 export type MembershipTimer =
   | { readonly kind: Periodic; readonly atMs: number }
   | { readonly kind: "direct" | "relay"; readonly atMs: number; readonly seq: number }
@@ -23,17 +25,17 @@ export type MembershipEffect =
   | { readonly kind: "datagram"; readonly to: string; readonly bytes: Uint8Array }
   | { readonly kind: "wake"; readonly afterMs: number; readonly timer: MembershipTimer }
   | { readonly kind: "member"; readonly member: Member; readonly previous: MemberState | undefined }
-  /** A tombstone has expired, or was dropped to make room: `members()` no longer lists the node. */
+  /** The record of a dead or departed node has expired or was dropped for space, so `members()` no longer lists it. */
   | { readonly kind: "forgotten"; readonly node: NodeId }
-  /** Whether this member may get work for others. Members are fit until this effect says otherwise. */
+  /** Whether the member may be given work for others, such as relaying. Members are fit until reported otherwise. */
   | { readonly kind: "fitness"; readonly node: NodeId; readonly isFit: boolean }
-  /** This host is overloaded, or no longer: its regular work should come so many times less often. */
+  /** This host's load has changed. Intervals of periodic work should be multiplied by `factor`, which is normally 1. */
   | { readonly kind: "slowdown"; readonly factor: number }
   | { readonly kind: "refused"; readonly from: string; readonly reason: RefusedReason }
   /**
-   * The other members know a later start of this node, which is dead or has left, and therefore ignore this process. Its boot
-   * number came from an old copy of its disk and a clock that was set back. The driver must end the process, and start it again
-   * above that number.
+   * The other members are ignoring this process, because they know of a later start of this node that has since died or
+   * left. This happens when a node starts from an old copy of its disk with a clock that was set back. The driver must
+   * restart the process with a boot number above `boot`.
    */
   | { readonly kind: "outlived"; readonly boot: number };
 
@@ -44,8 +46,9 @@ export class Outbox {
   readonly #rumours: Dissemination;
   readonly #currentMs = new Map<Periodic, number>();
   #effects: MembershipEffect[] = [];
-  #seq: number; // Starts at random, so that acks to an earlier process or to another node are recognized.
-  /** The targets of the latest pings, by their number. */
+  // The next ping's number. It starts at random, so that acks for an earlier process or another node do not match.
+  #seq: number;
+  /** The target of each recent ping, by sequence number. */
   readonly #pinged = new Map<number, NodeId>();
 
   constructor(config: MembershipConfig, cluster: ClusterId, roster: Roster, rng: Rng) {
@@ -102,7 +105,7 @@ export class Outbox {
     this.wake({ kind, atMs }, now);
   }
 
-  /** True once, for the timer that was armed last. */
+  /** Whether this is the most recently scheduled timer of its kind. Returns true only once per timer. */
   isCurrent(kind: Periodic, atMs: number): boolean {
     return this.#currentMs.get(kind) === atMs && this.#currentMs.delete(kind);
   }
@@ -114,8 +117,8 @@ export class Outbox {
   }
 
   /**
-   * Pings a node. A suspect or dead target is also told about its state, so that its answer refutes it. Returns the number of
-   * the expected ack.
+   * Pings a node, and returns the sequence number of the expected ack. A target that is considered suspect or dead is
+   * also told so, which lets it refute that in its response.
    */
   ping(target: NodeId, address: string, now: Now, accuser?: NodeId): number {
     const seq = this.#seq;
@@ -151,14 +154,16 @@ export class Outbox {
     this.#rumours.fill(this.#roster.clusterSize, (node, accuser) => {
       const known = this.#roster.get(node);
       if (alreadySent.has(node)) return true;
-      if (known === undefined) return true; // Forgotten meanwhile, or this node itself, whose record is in the header.
+      // The node has since been forgotten, or it is this node, whose record is in the header.
+      if (known === undefined) return true;
       return datagram.add(encodeMessage(this.#roster.rumourOf(known, now, accuser)));
     });
     this.#effects.push({ kind: "datagram", to, bytes: datagram.done() });
   }
 
   /**
-   * Sends `first`, then the roster from `startIndex` on, in at most `rosterDatagramsMax` datagrams. Sends at least a header.
+   * Sends the messages in `first`, followed by the member list (the roster) from `startIndex` on, in at most
+   * `rosterDatagramsMax` datagrams. At least one datagram is sent, even if it has only a header.
    */
   sendRoster(to: string, startIndex: number, first: readonly Message[], now: Now): void {
     const header = encodeHeader(this.#cluster, this.#roster.self);
@@ -180,7 +185,7 @@ export class Outbox {
     this.#effects.push({ kind: "datagram", to, bytes: datagram.done() });
   }
 
-  /** Tells a node that it is believed suspect or dead, at most once per interval. Its answer refutes it. */
+  /** Tells a node that it is considered suspect or dead, so that it can refute that. This is rate-limited per node. */
   accuse(node: NodeId, accuser: NodeId | undefined, now: Now): void {
     const known = this.#roster.get(node);
     if (known === undefined || !this.#roster.may("accuse", node, this.#config.accusationIntervalMs, now)) return;

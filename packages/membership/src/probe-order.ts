@@ -1,6 +1,7 @@
 /**
- * The order in which members are probed: each once per cycle, in a new random order each time (SWIM section 4.3). This bounds
- * the time until a crash is noticed. Random choice would only bound its mean.
+ * Chooses which member the failure detector probes next. Each member is probed once per cycle, and every cycle has a
+ * new random order (SWIM section 4.3). This puts an upper bound on the time to detect a crash, whereas picking each
+ * target at random would bound only the average.
  */
 import type { NodeId, Rng } from "@patina/base";
 import type { Member } from "./member.js";
@@ -15,7 +16,7 @@ export class ProbeOrder {
     this.#rng = rng;
   }
 
-  /** The next of the present members, or undefined if there are none. */
+  /** Returns the next member to probe among the live members in `present`, or undefined if there are none. */
   next(present: readonly Member[]): Member | undefined {
     if (present.length === 0) return undefined;
     const byNode = new Map(present.map((member) => [member.nodeId, member]));
@@ -30,7 +31,7 @@ export class ProbeOrder {
     return byNode.get(this.#order[0] ?? "");
   }
 
-  /** A new member gets a random place in the rest of the cycle, so that not all members probe it last. */
+  /** Inserts each new member at a random position in the rest of the cycle, so that not all nodes probe it last. */
   #admit(present: readonly Member[]): void {
     for (const { nodeId } of present) {
       if (this.#inCycle.has(nodeId)) continue;

@@ -1,14 +1,16 @@
 /**
- * Probes a few members at a time, once per interval.
+ * Probes a few members in each round to detect failures (SWIM section 3). If a target does not acknowledge a direct
+ * ping in time, other members, called helpers, are asked to ping it. A target that has not responded by the end of the
+ * round is silent, and `Membership` then suspects it.
  *
  *   idle ──round──► direct ──timeout──► indirect ──next round──► silent
  *                     │ ack, relayed ack, or any other sign of life │
  *                     └──────────────────────┴──────────────────────┴► answered
  *                     this process stalled ──► cancelled, without an outcome
  *
- * SWIM section 3, with Lifeguard's nacks: a helper that did not reach the target either says so, and a helper that says nothing
- * suggests that the fault is ours. Members are found silent only at the end of the interval. So a driver that reads all waiting
- * datagrams before it delivers a wake never accuses a member whose answer has already arrived.
+ * As in Lifeguard, a helper that cannot reach the target sends a nack, so a helper that sends nothing suggests that the
+ * fault is on this node's side. Targets are judged only when the round's timer fires. As long as pending datagrams are
+ * delivered before timers, a member whose ack has already arrived is therefore never suspected.
  */
 import type { NodeId, Now, Rng } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
@@ -33,7 +35,7 @@ export class Probe {
   readonly #outbox: Outbox;
   readonly #probeOrder: ProbeOrder;
   readonly #rng: Rng;
-  /** The probes of this round, by the number of their ping. */
+  /** The probes of the current round, by the sequence number of their ping. */
   readonly #pending = new Map<number, Pending>();
 
   constructor(config: MembershipConfig, roster: Roster, health: LocalHealth, outbox: Outbox, rng: Rng) {
@@ -55,7 +57,10 @@ export class Probe {
     return silent.map(({ target }) => target);
   }
 
-  /** Begins the next round, and schedules its end. `accuserOf` returns the first accuser of a suspect, which its ping names. */
+  /**
+   * Begins the next round, and schedules its end. `accuserOf` returns the member that first suspected a node, which the
+   * ping to a suspect includes.
+   */
   beginRound(now: Now, accuserOf: (node: NodeId) => NodeId | undefined): void {
     this.#outbox.arm("probe", this.#config.probeIntervalMs * (1 + this.#health.score), now);
     const present = this.#roster.present();
@@ -75,13 +80,13 @@ export class Probe {
     this.#outbox.wake({ kind: "direct", atMs, seq }, now);
   }
 
-  /** The direct ack is overdue. Other members may have a path to the target that we lack. */
+  /** Starts the indirect probe when the direct ack is overdue, because other members may still reach the target. */
   askHelpers(seq: number, now: Now): void {
     const pending = this.#pending.get(seq);
     if (pending === undefined || pending.answered || pending.helpers.length > 0) return;
     const { nodeId: target, address } = pending.target;
     const others = this.#roster.present().filter(({ nodeId, state }) => state === "alive" && nodeId !== target);
-    // A member that has not answered us either may be dead, too. It is asked only if there are too few others.
+    // A member with an unanswered probe of its own may also be dead, so it is asked only if there are too few others.
     const silent = new Set([...this.#pending.values()].flatMap((it) => (it.answered ? [] : [it.target.nodeId])));
     const rank = ({ nodeId }: Member): number => (silent.has(nodeId) ? 1 : 0);
     const byLikelihood = this.#rng.shuffle(others).sort((a, b) => rank(a) - rank(b));
@@ -92,7 +97,7 @@ export class Probe {
     }
   }
 
-  /** Handles a direct ack. Late and foreign acks are normal on UDP, and ignored. */
+  /** Handles a direct ack. Late and misdirected acks are normal with UDP, and are ignored. */
   onAck(sender: NodeId, seq: number, now: Now): void {
     const pending = this.#pending.get(seq);
     if (pending?.target.nodeId !== sender) return;
@@ -109,7 +114,7 @@ export class Probe {
     if (pending?.helpers.includes(helper)) pending.nacked.add(helper);
   }
 
-  /** Any authentic message from the node proves as much as an ack. */
+  /** Marks the node's probe as answered. Any authenticated message from the node is as good as an ack. */
   onSignOfLife(node: NodeId): void {
     const pending = this.#pendingOf(node);
     if (pending === undefined || pending.answered) return;
@@ -117,7 +122,7 @@ export class Probe {
     this.#health.probeAnswered();
   }
 
-  /** Called if this process stalled, since the silence of others then proves nothing. */
+  /** Abandons the current probes after this process has stalled, because their acks may simply be unread. */
   cancel(): void {
     this.#pending.clear();
   }

@@ -1,7 +1,8 @@
 /**
- * Compares and exchanges rosters. Rumours are sent a limited number of times and may miss a member for good. So every ack
- * carries a hash of the sender's roster, and two members with different hashes send each other all records. This way membership
- * converges even if no rumour ever arrives.
+ * Repairs differences between the member lists (rosters) of two nodes. News about a member is gossiped as a rumour only
+ * a limited number of times, so some node may never receive it. Every ack therefore carries a hash of the sender's
+ * roster, and two nodes with different hashes send each other all their records. This makes membership converge even if
+ * every rumour is lost.
  */
 import type { Now, Rng } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
@@ -25,8 +26,8 @@ export class PushPull {
   }
 
   /**
-   * Compares our roster with the hash in a peer's ack. While rumours are on their way, a difference is expected, and ignored
-   * for a time.
+   * Starts an exchange if the hash in a peer's ack differs from this node's. While rumours are still spreading, a
+   * difference is expected, so it is ignored unless the last exchange was `exchangeAnywayMs` ago.
    */
   compare(peer: Member, rosterHash: number, now: Now): void {
     const { exchangeAnywayMs, exchangeIntervalMs } = this.#config;
@@ -38,8 +39,7 @@ export class PushPull {
   }
 
   /**
-   * Answers a request for the roster. Requests that come too often, or from nodes for which the roster has no room, are
-   * ignored.
+   * Responds to a roster request. The request is ignored if the peer asks too often, or did not fit into the roster.
    */
   answer(peer: Member, now: Now): void {
     if (this.#roster.may("roster", peer.nodeId, this.#config.rosterIntervalMs, now))

@@ -1,4 +1,8 @@
-/** Probes for other members: pings a target that they cannot reach, and reports the result. */
+/**
+ * Runs SWIM's indirect probes on behalf of other members. When a member gets no ack from a target, it asks this node to
+ * ping the target instead. This node responds with a relayed ack if the target answers, and with a nack if the ping
+ * times out.
+ */
 import type { NodeId, Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
 import type { Outbox } from "./outbox.js";
@@ -6,7 +10,9 @@ import type { Roster } from "./roster.js";
 
 interface Relay {
   readonly target: NodeId;
+  /** The address of the member that requested the probe. */
   readonly asker: string;
+  /** The sequence number of the request, which the response must repeat. */
   readonly askerSeq: number;
 }
 
@@ -20,6 +26,7 @@ export class Relays {
   readonly #config: MembershipConfig;
   readonly #roster: Roster;
   readonly #outbox: Outbox;
+  /** The running probes, by the sequence number of this node's own ping. */
   readonly #relays = new Map<number, Relay>();
 
   constructor(config: MembershipConfig, roster: Roster, outbox: Outbox) {
@@ -56,7 +63,9 @@ export class Relays {
     this.#outbox.send(relay.asker, [{ kind: "nack", seq: relay.askerSeq }], now);
   }
 
-  /** Called if this process stalled: a nack would claim that it had listened. */
+  /**
+   * Abandons all probes after this process has stalled. A nack could be wrong, because the ack may simply be unread.
+   */
   cancel(): void {
     this.#relays.clear();
   }

@@ -1,11 +1,16 @@
 /**
- * All nodes that this node knows, including itself: one record per node id, with tombstones. Every change of the table passes
- * through `offer`, which adds four rules to the order in `member.ts`:
+ * The membership protocol's in-memory list of all known nodes, including this one. It has one record per node id. A
+ * node that is alive or suspect is called present. A node that is dead or has left is gone, and its record stays for a
+ * while as a tombstone.
  *
- *   implausible   a boot number from the future, or a large jump of the incarnation, is refused, because no node could refute it
- *   overtaken     a boot number that was accepted, and lies in the future now, yields to what the node itself says
- *   unverified    a third party's "alive" never revives a dead node of the same boot: the node itself is asked
- *   expired       a tombstone older than its lifetime is not accepted again
+ * All records about other nodes enter through `offer`, which keeps the greater record as defined in `member.ts`, with
+ * four exceptions:
+ * - Implausible: a boot number from the future or a large jump of the incarnation is rejected, because the node could
+ *   never refute such a record.
+ * - Overtaken: if an accepted boot number now lies in the future, the node's own record replaces it even with a lower
+ *   number.
+ * - Unverified: a third party's "alive" never revives a dead node with the same boot number. The node itself is asked.
+ * - Expired: a tombstone that is older than its lifetime is not added again.
  */
 import { assert, hash32, type NodeId, type Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
@@ -13,16 +18,17 @@ import { compareMembers, isGone, type Member } from "./member.js";
 import type { Rumour } from "./message.js";
 import { Rtt } from "./rtt.js";
 
-/** A known node, and facts about it that only this node keeps. */
+/** A node's gossiped record, together with this node's local observations of it. */
 export interface Known {
   member: Member;
   /** When the node died or left, by our clock. Meaningless while it is present. */
   goneSinceMs: number;
   /** When the node itself last proved to be alive. */
   heardMs: number;
-  /** Pings to it since its last datagram. */
+  /** How many pings were sent to the node since its last datagram arrived. */
   unansweredPings?: number;
   readonly rtt: Rtt;
+  /** When each rate-limited action was last taken for the node. */
   readonly lastMs: Record<LimitedAction, number>;
 }
 
@@ -53,7 +59,7 @@ export class Roster {
   }
 
   /**
-   * Equal rosters have equal hashes, whatever the order of arrival. Suspicions are left out, because they pass by themselves.
+   * A hash of all records, independent of their order. Suspects are hashed as alive, because suspicions are temporary.
    */
   get hash(): number {
     return this.#hash;
@@ -88,7 +94,10 @@ export class Roster {
     return (this.#gone ??= this.all().filter(isGone));
   }
 
-  /** Accepts the record if it wins and is credible. `firstHand`: it comes from the node itself, or from our own observation. */
+  /**
+   * Stores a record if it wins against the current one and passes the rules at the top of this file. `firstHand` means
+   * that it comes from the node itself or from this node's own observation.
+   */
   offer({ member, ageMs = 0 }: Rumour, firstHand: boolean, now: Now): Offer {
     assert(member.nodeId !== this.#self.nodeId, "our own record is never offered");
     const known = this.#known.get(member.nodeId);
@@ -99,7 +108,7 @@ export class Roster {
       known.goneSinceMs = Math.min(known.goneSinceMs, now.monotonicMs - ageMs);
       return { kind: "known" };
     }
-    // A node that finds its start numbered in the future starts again with a lower number.
+    // Boot numbers come from the clock. A node that finds its own in the future restarts with a lower number.
     const isOvertaken = firstHand && this.#isAhead(known.member, now) && !this.#isAhead(member, now);
     if (order < 0 && !isOvertaken) return { kind: "stale" };
     const sameBoot = member.boot === known.member.boot;
@@ -133,7 +142,9 @@ export class Roster {
     this.#setSelf({ ...this.#self, state: "left" });
   }
 
-  /** True if `action` was not done to the node within `everyMs`. It then counts as done. */
+  /**
+   * Rate-limits an action per node. Returns true, and records the action, if it was not taken in the last `everyMs`.
+   */
   may(action: LimitedAction, node: NodeId, everyMs: number, now: Now): boolean {
     const known = this.#known.get(node);
     if (known === undefined || now.monotonicMs - known.lastMs[action] < everyMs) return false;
@@ -141,7 +152,7 @@ export class Roster {
     return true;
   }
 
-  /** The record in the form in which other members receive it. */
+  /** Converts an entry to the message that is gossiped to other members. */
   rumourOf(known: Known, now: Now, accuser?: NodeId): Rumour {
     const { member } = known;
     if (isGone(member)) return { kind: "rumour", member, ageMs: now.monotonicMs - known.goneSinceMs };
@@ -200,6 +211,7 @@ export class Roster {
     this.#self = self;
   }
 
+  /** Updates the hash for a changed record, and clears the cached lists. */
   #swapHash(before: Member | undefined, after: Member | undefined): void {
     const removed = before === undefined ? 0 : recordHash(before);
     const added = after === undefined ? 0 : recordHash(after);

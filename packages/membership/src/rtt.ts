@@ -1,6 +1,6 @@
 /**
- * Measures how long to wait for a peer's answer: a smoothed round-trip time and its variation. Jacobson and Karels, 1988, with
- * the gains of RFC 6298.
+ * Estimates the round-trip time to one peer, from which the failure detector derives its ping timeout. Like TCP, it
+ * keeps a smoothed average and its variation (Jacobson and Karels, 1988, with the gains of RFC 6298).
  */
 import { assert } from "@patina/base";
 

@@ -1,27 +1,37 @@
 /**
- * Running suspicions: how long an accused member has to refute. Independent accusers shorten the time.
+ * Keeps the timer of each suspected member. A member becomes suspect when another member, its accuser, gets no response
+ * to a probe. Unless the suspect refutes this before the deadline, `member-state.ts` declares it dead. Each further
+ * accuser confirms the suspicion and shortens the timeout.
  *
  *              ┌── refuted, left, died elsewhere ──► (none)
  *   suspect ───┤
  *              └── deadline ──► heard from since? ──yes──► suspect, from the start
  *                                     └─no──► dead
  *
- * Lifeguard section IV.B:  T(n) = max(min, max − (max − min) · ln(n + 1) / ln(k + 1)),  for n of k wanted confirmations.
+ * With n of the k expected confirmations, the timeout is (Lifeguard, section IV.B):
+ *
+ *   T(n) = max(min, max − (max − min) · ln(n + 1) / ln(k + 1))
  */
 import type { NodeId, Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
 
+/**
+ * What to do when a timer fires: declare the member `dead`, ignore a `stale` timer, restart the suspicion because the
+ * member was heard from (`renewed`), or `wait` for an extended deadline.
+ */
 export type SuspicionOutcome =
   | { readonly kind: "dead" | "stale" | "renewed" }
   | { readonly kind: "wait"; readonly atMs: number };
 
 interface Suspicion {
   readonly accuser: NodeId;
+  /** The further accusers that have confirmed the suspicion. */
   readonly others: Set<NodeId>;
+  /** How many confirmations reduce the timeout to `minMs`. */
   wanted: number;
   readonly minMs: number;
   startedMs: number;
-  /** When the current timer is due. All others are stale. */
+  /** When the latest timer is due. A timer for any other time is stale. */
   armedMs: number;
 }
 
@@ -38,7 +48,7 @@ export class Suspicions {
     return this.#running.get(node)?.accuser;
   }
 
-  /** Starts or restarts a suspicion. Returns when to wake, on the monotonic clock. */
+  /** Starts or restarts a suspicion, and returns its deadline on the monotonic clock. */
   start(node: NodeId, accuser: NodeId, clusterSize: number, now: Now, slowdown = 1): number {
     const { suspicionMinMs, suspicionPerDecadeMs, confirmations, confirmationsFrom } = this.#config;
     const suspicion: Suspicion = {
@@ -53,7 +63,10 @@ export class Suspicions {
     return this.#arm(suspicion);
   }
 
-  /** Adds an accuser. Returns when to wake if the accuser is new and still counts; the accusation is then passed on. */
+  /**
+   * Adds a confirmation and returns the new deadline, in which case the caller gossips the accusation. Returns
+   * undefined if the accuser is already known or no more confirmations are needed.
+   */
   confirm(node: NodeId, accuser: NodeId): number | undefined {
     const suspicion = this.#running.get(node);
     if (suspicion === undefined || accuser === suspicion.accuser || suspicion.others.has(accuser)) return undefined;
@@ -63,8 +76,8 @@ export class Suspicions {
   }
 
   /**
-   * Another member has already declared the node dead. Only the shortest time is left, measured from the start of our own
-   * suspicion.
+   * Reduces the timeout to the minimum, because another member has already declared the node dead. The timeout still
+   * counts from the start of this node's own suspicion. Returns the new deadline, if it has changed.
    */
   useShortestTime(node: NodeId): number | undefined {
     const suspicion = this.#running.get(node);
@@ -77,12 +90,15 @@ export class Suspicions {
     this.#running.delete(node);
   }
 
-  /** This process stalled for `lateMs`, so refutations may still be unread. Timers find the new deadline when they wake. */
+  /**
+   * Postpones all deadlines after this process has stalled for `lateMs`, because refutations may still be unread. The
+   * existing timers find the new deadline when they fire.
+   */
   extend(lateMs: number): void {
     for (const suspicion of this.#running.values()) suspicion.startedMs += lateMs;
   }
 
-  /** Handles the timer that was armed for `atMs`. `heardMs`: when the member last proved to be alive. */
+  /** Handles the timer that was set for `atMs`. `heardMs` is when the member last showed a sign of life. */
   onWake(node: NodeId, atMs: number, heardMs: number, now: Now): SuspicionOutcome {
     const suspicion = this.#running.get(node);
     if (suspicion === undefined || suspicion.armedMs !== atMs) return { kind: "stale" };

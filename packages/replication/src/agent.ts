@@ -1,14 +1,14 @@
 /**
- * One member of one cluster, except for its membership: streams to the other members and a replica of the data, behind
- * one step function.
+ * The replication logic of one cluster member. `Agent` connects the streams to the other members with the local replica
+ * of the data, and routes each event to the component that handles it.
  *
- *   members ─► streams to them
- *   frames ──► streams (from which node?) ─► replica ─► store
- *   writes ────────────────────────────────► replica ─► store
+ *   membership changes ─► open and close streams
+ *   frames ─────────────► streams (identify the sender) ─► replica ─► database
+ *   local writes ────────────────────────────────────────► replica ─► database
  *
- * Membership runs beside the agent, in production in its own thread: a node with a busy database is slow, but must not
- * look dead. Production and simulation run the same class: `handle(input, now) → effects`, with no other source of
- * time, chance or I/O.
+ * The class has no clock, randomness or I/O of its own, so production and the simulator run the same code: they call
+ * `handle(input, now)` and carry out the returned effects. Failure detection (membership) is separate, and has its own
+ * thread in production, because a node with a busy database must not look dead.
  */
 import { type ClusterId, MalformedError, type NodeId, type Now, type Rng, unreachable } from "@patina/base";
 import { decodeFrame, type Frame, type Start } from "@patina/gossip";
@@ -34,7 +34,10 @@ import { RotatingSync } from "./streams/rotating-sync.js";
 
 type ReadFrame = ReturnType<typeof decodeFrame>;
 
-/** These timers look for lost changes. On an overloaded host, a change is far more likely late than lost. */
+/**
+ * The timers that look for lost changes. An overloaded host slows them down, because a missing change is then far more
+ * likely to be late than lost.
+ */
 const PRECAUTIONS = new Set<AgentTimer["kind"]>(["sync", "heads", "pull"]);
 
 export interface AgentOptions {
@@ -45,7 +48,7 @@ export interface AgentOptions {
    * peer.
    */
   readonly seeds: readonly string[];
-  /** The database began empty, and has not caught up with a member yet. */
+  /** The database started empty, and has not caught up with another member yet. */
   readonly isNewcomer?: boolean;
   /** The members known when this node last ran. */
   readonly remembered?: readonly Remembered[];
@@ -70,6 +73,7 @@ export class Agent {
   readonly #marks: Marks;
   #isStreamUpdateDue = false;
   #hasSynced: boolean;
+  /** The factor by which an overloaded host lengthens the intervals of its periodic work. */
   #slowdown = 1;
   readonly #joining: Joining;
 
@@ -105,7 +109,7 @@ export class Agent {
     this.#hasSynced = seeds.length === 0;
   }
 
-  /** All other members that are known, dead ones included, by node id. */
+  /** All other known members, including dead ones, sorted by node id. */
   members(): readonly Member[] {
     return this.#peers.members();
   }
@@ -124,18 +128,20 @@ export class Agent {
   }
 
   /**
-   * Whether the data is current: the agent has caught up with a peer since its start, or found none (no seeds, or no
-   * answer for a while). A newcomer needs a peer, and a superseded process is never current.
+   * Whether the agent has caught up with a peer since it started, or has found that there is none because it has no
+   * seeds or nobody responds. An agent that is joining with an empty database always needs a peer. The result is false
+   * in a process that has been superseded.
    */
   get hasSynced(): boolean {
     return this.#hasSynced && !this.isJoining && this.supersededBy === undefined;
   }
 
-  /** How current the data is while the agent runs. */
+  /** The latest measurement of how far the replica is behind the other members. */
   get freshness(): Freshness {
     return this.#marks.freshness;
   }
 
+  /** Expired leases that this member or others could not write to their databases. */
   get lapses(): Pick<Marks["lapses"], "asked" | "heard" | "own"> {
     return this.#marks.lapses;
   }
@@ -144,7 +150,7 @@ export class Agent {
     return this.#marks.hasCaughtUpWith(node, untilMs);
   }
 
-  /** Whether this is a newcomer that has not caught up with any member yet. */
+  /** Whether this agent started with an empty database, and is still waiting to catch up with its cluster. */
   get isJoining(): boolean {
     return this.#joining.isWaiting;
   }
@@ -154,33 +160,37 @@ export class Agent {
     return this.#selfConflict.supersededBy;
   }
 
-  /** Whether the agent accepts writes although no peer has confirmed that its database is the latest of its node. */
+  /** Whether the agent is accepting writes although no peer has confirmed that its database is not an old copy. */
   get isUnconfirmed(): boolean {
     return this.#replica.isUnconfirmed;
   }
 
-  /** Local writes wait until peers have confirmed this database. */
+  /** Whether local writes are waiting for peers to confirm that the database is not an old copy. */
   get defersWrites(): boolean {
     return this.#replica.defersWrites;
   }
 
-  /** Changes that peers have offered for a minute, and that are still missing here. */
+  /**
+   * Returns a writer whose changes are still missing here although peers have had them for a minute, if there is one.
+   */
   overdue(now: Now): ReturnType<Replica["overdue"]> {
     return this.#replica.overdue(now);
   }
 
+  /** The size of the received changes that are waiting to be applied. */
   get parkedBytes(): number {
     return this.#replica.parkedBytes;
   }
 
   /**
-   * How often since the start newly stable versions were found. This stops while an enlisted member does not report.
+   * How many times since startup the agent has found versions whose tombstones can be purged. The count stops growing
+   * while any recorded member fails to report its versions.
    */
   get stableRounds(): number {
     return this.#replica.stableRounds;
   }
 
-  /** Whether a round at this time would sync the disk. */
+  /** Whether an anti-entropy round at this time would sync the database to disk. */
   syncsAt(now: Now): boolean {
     return this.#replica.syncsAt(now);
   }
@@ -224,7 +234,8 @@ export class Agent {
     switch (input.kind) {
       case "member": {
         const { member, previous } = input;
-        // A suspicion and its end change no stream, and in a large cluster some member is often suspected.
+        // A switch between alive and suspect affects no stream. It happens often in a large cluster, so skip the
+        // update.
         const isSame = this.#delivery.isRelayed && isUp(member) && isAt(this.#peers.up().get(member.nodeId), member);
         this.#peers.onMember(member);
         const closed = isUp(member) ? [] : this.#streams.disconnect(member.nodeId);
@@ -258,7 +269,7 @@ export class Agent {
       case "alone":
         this.#joining.noteWaited();
         if (this.isJoining) return this.#awaitPeers();
-        // If members are up but unreachable, they may hold versions that are missing here.
+        // Assume that this agent is alone only if no member is up. A live member without a stream may have newer data.
         if (this.#streams.reachable().length === 0 && !this.#peers.isAnyUp && !this.#selfConflict.isContested)
           this.#hasSynced = true;
         return this.#awaitPeers();
@@ -283,7 +294,7 @@ export class Agent {
     }
   }
 
-  /** In a large cluster many members join at once. One update of the streams serves them all. */
+  /** Updates the streams. A large cluster waits briefly, so that one update covers many members that join at once. */
   #updateStreamsSoon(): Effect[] {
     if (this.#peers.count <= this.#config.gossip.directMembersMax) return this.#updateStreams();
     if (this.#isStreamUpdateDue) return [];
@@ -298,14 +309,17 @@ export class Agent {
     return effects;
   }
 
-  /** Members that still have to catch up do not rotate: these streams are too short-lived for that. */
+  /**
+   * In a large cluster, opens a temporary stream to the next member that has no permanent one. An agent that still has
+   * to catch up skips this, because these streams are too short-lived for catching up.
+   */
   #rotate(now: Now): Effect[] {
     const keepsStreamTo = (node: NodeId): boolean => this.#delivery.keepsStreamTo(node);
     if (!this.#delivery.isRelayed || !this.#hasSynced) return this.#rotatingSync.end(keepsStreamTo);
     return this.#rotatingSync.next(this.#peers.up(), keepsStreamTo, now, this.#slowdown);
   }
 
-  /** After a restart, writes wait until the other members have confirmed that this node's database is the latest. */
+  /** Commits the writes that were deferred after a restart, once peers confirm that the database is not an old copy. */
   #releaseWrites(now: Now): Effect[] {
     if (!this.#replica.isDeferringWrites) return [];
     return this.#replicate(this.#replica.releaseWrites(this.#peers.confirmingMembers(this.#replica.witnesses()), now));
@@ -316,8 +330,9 @@ export class Agent {
   }
 
   /**
-   * Records departures, and evicts members that have been down for too long. A live member without a stream to any other counts as down if all
-   * members agree. Large clusters cannot tell, since no member has streams to all others.
+   * Records departures, and evicts members that have been down for too long. A live member also counts as down if all
+   * members report that they have no stream to it. A large cluster skips that rule, because none of its members has
+   * streams to all others.
    */
   #evictGone(now: Now): Effect[] {
     const up = this.#delivery.isRelayed ? [] : [...this.#peers.up().keys()];
@@ -389,6 +404,7 @@ export class Agent {
     }
   }
 
+  /** Handles a peer's report that a later process has this node's id. */
   #onOutlived(stream: StreamId, { isThere, ...later }: Extract<Frame, { kind: "outlived" }>, now: Now): Effect[] {
     const events = this.#selfConflict.onOutlived(later, isThere, now);
     return [
@@ -408,6 +424,7 @@ export class Agent {
     return effects;
   }
 
+  /** Converts the replica's effects, which address members, into the agent's effects, which address streams. */
   #replicate(effects: readonly ReplicaEffect[]): Effect[] {
     const begun = new Set<string>();
     return effects.flatMap((effect): Effect[] => {

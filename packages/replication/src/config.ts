@@ -1,4 +1,8 @@
-/** Limits and timings of one agent, with those of its membership and gossip. */
+/**
+ * The limits and timings of one agent's replication, including those of its membership and gossip protocols. The
+ * defaults are for production, and `testAgentConfig` is for simulations. The mechanisms and their terms are explained
+ * in ops/guide/inside/replication.md.
+ */
 import { defaultGossipConfig, type GossipConfig, testGossipConfig } from "@patina/gossip";
 import { defaultMembershipConfig, type MembershipConfig, testMembershipConfig } from "@patina/membership";
 import type { Lane } from "./streams/lanes.js";
@@ -6,95 +10,111 @@ import type { Lane } from "./streams/lanes.js";
 export interface AgentConfig {
   readonly membership: MembershipConfig;
   readonly gossip: GossipConfig;
-  /** Membership is told at most this often that a member is alive because its frames arrive. */
+  /**
+   * A received frame proves that its sender is alive. The failure detector is told so at most this often per member.
+   */
   readonly heardEveryMs: number;
   /**
    * Approximate size of the remote changes applied in one step. Larger steps stall the thread, smaller ones need more
    * commits.
    */
   readonly applyBytesMax: number;
-  /** Bytes handed to a peer's stream at a time. More urgent frames can still overtake the rest. */
+  /**
+   * How many unsent bytes the transport may hold for a peer. The rest stays queued, where urgent frames can overtake
+   * it.
+   */
   readonly peerWindowBytes: number;
   /**
-   * Bytes that may wait for a peer in each lane. If a lane with changes is full, the peer is lagging and gets only
-   * heads.
+   * The size limit of each of a peer's send queues (lanes). If a lane for changes fills up, the peer is lagging, and is
+   * sent only the latest version numbers instead of the changes.
    */
   readonly laneBytesMax: Readonly<Record<Lane, number>>;
   /** In a large cluster, many members change state at once. Streams are updated this long after the first change. */
   readonly updateStreamsAfterMs: number;
   /**
-   * In a large cluster, a member syncs in turn with members it keeps no stream to. It moves on to the next one this
-   * often while tombstones pile up, and otherwise only as often as their normal life needs.
+   * In a large cluster, a member takes turns to compare versions with the members that it has no stream to. This is the
+   * interval between turns while tombstones are piling up. Otherwise, the interval is derived from `tombstoneTtlMs`.
    */
   readonly rotatingSyncEveryMs: number;
   /** If no seed answers for this long, the agent assumes that there is no peer to catch up with. */
   readonly aloneAfterMs: number;
   /**
-   * After a restart, local writes wait until a peer has confirmed that this database is the latest of its node. All
-   * other members then have this much time to confirm, too. If some do not, the next versions are issued under a new
-   * id.
+   * After a restart, local writes wait until peers confirm that the database is not an old copy. After the first
+   * confirmation, all other members have this long to confirm too. If some do not, the database continues under a new
+   * origin id.
    */
   readonly confirmAllMs: number;
-  /**
-   * While remote changes stream in, they are synced to disk at most this often. Only synced versions are reported to
-   * other members.
-   */
+  /** Received changes are synced to disk at most this often. Only synced versions are reported to peers as durable. */
   readonly syncEveryMs: number;
   /**
-   * Tombstones are kept at least this long, unless there are very many. A member may start from a checkpoint that lacks
-   * the deletion, so this must exceed the interval of deltas, or each delta would have to be a full base.
+   * How long tombstones (records of deletions) are kept at least, unless there are very many. A member may start from a
+   * checkpoint that lacks a deletion. This must therefore exceed the interval between incremental checkpoints, or every
+   * checkpoint would have to be a full one.
    */
   readonly tombstoneTtlMs: number;
   /**
-   * With very many tombstones, they are kept at least this long: a member may be joining that not every other knows
-   * yet.
+   * How long tombstones are kept even if there are very many. This gives all members time to learn of a joining member.
    */
   readonly tombstoneTtlMinMs: number;
-  /** For each origin, so much time lies between two searches for tombstones that can be forgotten. */
+  /**
+   * The pause between two searches for purgeable tombstones grows by this much for each origin that the cluster has.
+   */
   readonly restPerOriginMs: number;
   /**
-   * Members that are dead, missing or unreachable for this long are evicted, so that their copy no longer delays
-   * forgetting tombstones.
+   * A member that is dead, missing or unreachable for this long is evicted, so that it no longer keeps the others from
+   * purging tombstones.
    */
   readonly evictAfterMs: number;
-  /** A member evicts no other this soon after its own start, because it needs time to hear of all live members. */
+  /** A member evicts nobody for this long after its own start, because it needs time to learn of all live members. */
   readonly evictSettleMs: number;
-  /** A dependency counts as lost when no peer has offered it for this long. No checkpoint is taken until then. */
+  /**
+   * A missing version that local rows depend on counts as lost when no peer has offered it for this long. No checkpoint
+   * is taken in the meantime.
+   */
   readonly lostAfterMs: number;
-  /** If no member is complete, members start to repair a lost writer this far apart. */
+  /** If every replica depends on lost versions, the members start their repairs this far apart. */
   readonly lostWriterRepairEveryMs: number;
-  /** Number of times a silent member is asked again for a piece of its rows. Then the merge is interrupted. */
+  /** How many times a request for a snapshot piece is retried before the merge is interrupted. */
   readonly mergeRetriesMax: number;
-  /** Rows that a merge checks for forgotten deletions in one step. */
+  /** How many rows a merge checks in one step when it looks for rows that the peer has deleted. */
   readonly sweepRowsMax: number;
-  /** Pause after a merge with a differing peer, doubled from the minimum to the maximum while merges bring nothing. */
+  /**
+   * The bounds of the pause after merging a peer whose rows differ. It doubles after each merge that brings no new
+   * rows.
+   */
   readonly mergePauseMinMs: number;
   readonly mergePauseMaxMs: number;
   /**
-   * Without any live member, one seed or known address is dialed this often. It may refuse this agent for a reason that
-   * only a stream reports.
+   * How often an agent that sees no live member dials a seed or a known address. The members may be rejecting this
+   * agent for a reason that they can report only on a stream.
    */
   readonly dialSeedEveryMs: number;
   /**
-   * A process that hears for this long of a later process with its node id considers itself superseded. Streams of a
-   * dead process look open for a shorter time.
+   * A process considers itself superseded once peers have reported a later process with its node id for this long. This
+   * is longer than the streams of a dead process can appear to be open.
    */
   readonly supersededAfterMs: number;
   /**
-   * A stream without a greeting after this time is closed, and redialed if this agent opened it. It includes the handshake with
-   * a busy host. The transport gives up much sooner on a host that does not answer at all.
+   * A stream without a greeting after this time is closed, and is dialled again if this agent opened it. The time
+   * allows for the handshake with a busy host. The transport gives up much sooner on a host that does not respond at
+   * all.
    */
   readonly greetingTimeoutMs: number;
-  /** A refused stream is closed after this time, unless the other end has read the reason and closed it. */
+  /** How long a rejected stream stays open, so that the other end can read the reason and close the stream itself. */
   readonly refusalTimeoutMs: number;
-  /** So often, a member asks so many others in turn for their latest version, and all whose answer is missing. */
+  /**
+   * The interval between measurements of replication lag. Each round asks the next `marksPerRound` members for their
+   * latest version, as well as every member whose last response is missing.
+   */
   readonly markEveryMs: number;
   readonly marksPerRound: number;
-  /** A late member is stalled when nothing of it has arrived for this long. */
+  /** A member whose changes are overdue counts as stalled when none has arrived for this long. */
   readonly stalledAfterMs: number;
-  /** Dials without an answer yet. Further members wait for their turn, but not for a dial that has hung for two rounds of marks. */
+  /**
+   * The maximum number of concurrent connection attempts. An attempt stops counting after two rounds of `markEveryMs`.
+   */
   readonly dialsAtOnceMax: number;
-  /** Delay before redialing, doubled with each failure from the minimum to the maximum. */
+  /** The bounds of the delay before reconnecting, which doubles with each failure. */
   readonly redialMinMs: number;
   readonly redialMaxMs: number;
 }

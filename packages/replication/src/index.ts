@@ -1,7 +1,8 @@
 /**
- * One member of one cluster, as a pure step function: its streams to other members, its replica of the data, and how current that
- * is. `daemon` drives it in production, and `sim` in simulations. It must not have a clock, randomness or I/O of its own, and
- * reaches the store only through `StorePort`.
+ * The `replication` package implements one cluster member as a pure state machine. It manages the member's streams to
+ * its peers, keeps its replica in sync with theirs, and measures its lag. `daemon` drives it in production, and `sim`
+ * in simulations. It must not have a clock, randomness or I/O of its own, and reaches the database only through
+ * `DatabasePort`.
  */
 export { Agent } from "./agent.js";
 export { type AgentConfig, defaultAgentConfig, testAgentConfig } from "./config.js";

@@ -1,4 +1,8 @@
-/** Decides when an agent that began with an empty database may speak for its cluster. */
+/**
+ * Decides when an agent that started with an empty database has finished joining its cluster. Until then, the agent is
+ * not ready, publishes nothing and takes no checkpoints, because it would otherwise claim that its region has no apps.
+ * An agent whose only seed is itself creates a new cluster, and normally does not wait.
+ */
 import { type Holdings, type NodeId, originNode } from "@patina/base";
 import type { StorePort } from "./ports.js";
 
@@ -8,9 +12,11 @@ export const JOINED: Waiting = { isWaiting: false };
 export class Joining {
   readonly #store: StorePort;
   #isNew: boolean;
-  /** The seeds that may be other members. Only an agent without any founds a cluster alone. */
+  /** The seeds that may be other members. An agent creates a cluster alone only if there are none. */
   #seeds: readonly string[];
-  /** The routers know agents of this region that the data here has never heard of. */
+  /**
+   * The routers know agents of this region that this database has no record of, so the region seems to exist already.
+   */
   isDoubted = false;
   #hasLostDisk = false;
   #hasWaited = false;
@@ -29,23 +35,28 @@ export class Joining {
     this.#seeds = this.#seeds.filter((seed) => seed !== own);
   }
 
+  /** Records that the agent has waited `aloneAfterMs` for its peers. */
   noteWaited(): void {
     this.#hasWaited = true;
   }
 
-  /** The first host of a cluster has no other seed. It learns from a peer that it had a database before. */
+  /**
+   * Checks a peer's version vector for writes of this node that are missing here, which show that the node has lost its
+   * disk. The first host of a cluster has no other seed, so this is how it learns that it must catch up.
+   */
   onHoldings(theirs: Holdings): void {
     if (!this.#isNew) return;
     const [node, mine] = [originNode(this.#store.origin), this.#store.held];
     this.#hasLostDisk ||= [...theirs.keys()].some(
       (origin) => originNode(origin) === node && mine.get(origin) === undefined,
     );
-    this.#hasWaited ||= this.#seeds.length === 0; // Such an agent has no timer for it.
+    this.#hasWaited ||= this.#seeds.length === 0; // An agent without seeds has no timer that would call `noteWaited`.
   }
 
   /**
-   * The agent has caught up with a peer. Two newcomers are equal at once, so the data must also name every live member, or
-   * after a while most of them, since one may be unable to send.
+   * Called when the agent has caught up with a peer. That alone is not enough, because two empty agents are equal from
+   * the start. The replicated member table must also list every live member. After `noteWaited`, a majority is enough,
+   * because one member may be unable to send.
    */
   onSynced(up: () => readonly NodeId[]): void {
     if (!this.#isNew) return;

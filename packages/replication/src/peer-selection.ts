@@ -1,4 +1,8 @@
-/** What the agent knows about the other members, and which of them it turns to: to sync, to confirm its disk, to evict. */
+/**
+ * Keeps the replication agent's copy of the member list, which the failure detector (membership) updates through
+ * events. From this list, it chooses the peers to synchronise with, and those that must confirm after a restart that
+ * this node's database is not an old copy. It also records when each member was last heard from, which eviction uses.
+ */
 import type { NodeId, Now } from "@patina/base";
 import type { Member } from "@patina/membership";
 import type { AgentConfig } from "./config.js";
@@ -13,11 +17,15 @@ export class PeerSelection {
   readonly #streams: PeerStreams;
   readonly #delivery: Delivery;
   readonly #members = new Map<NodeId, Member>();
-  /** Members that membership does not know, although they may run behind a long cut. The next start calls them. */
+  /**
+   * Earlier members that membership does not know now. They may still be running behind a long network partition, so
+   * they are contacted after the next restart.
+   */
   readonly #former = new Map<NodeId, Member>();
-  /** Rounds read these lists far more often than members change. */
+  /** Caches for `members` and `up`, which are read far more often than they change. */
   #sorted: readonly Member[] | undefined;
   #up: ReadonlyMap<NodeId, Member> | undefined;
+  /** Members that are alive, but lagging or flapping. */
   readonly #unfit = new Set<NodeId>();
   readonly #store: Pick<StorePort, "isComplete">;
   /** When membership was last told that a member is alive because one of its frames arrived. */
@@ -40,7 +48,8 @@ export class PeerSelection {
   }
 
   noteFormer(member: Member): void {
-    // Membership takes a remembered dead member for a new tombstone, and only calls the address of any other.
+    // Save the member as suspect, so that membership contacts its address after a restart. A saved dead member would be
+    // added to the member list again as a new tombstone.
     if (member.state !== "left") this.#former.set(member.nodeId, { ...member, state: "suspect" });
     const [oldest] = this.#former.keys();
     if (this.#former.size > this.#config.membership.forgottenMax && oldest !== undefined) this.#former.delete(oldest);
@@ -70,7 +79,7 @@ export class PeerSelection {
     this.#lost.add(node);
   }
 
-  /** See `MembersSeen.isMissed`. */
+  /** Whether the member is suspected, or is alive but has lost a stream that it should have. */
   isMissed(node: NodeId): boolean {
     const state = this.#members.get(node)?.state;
     return state === "suspect" || (state === "alive" && this.#lost.has(node) && this.#delivery.keepsStreamTo(node));
@@ -88,7 +97,7 @@ export class PeerSelection {
     return !this.#unfit.has(node);
   }
 
-  /** Dead ones included, by node id. */
+  /** All other members, including dead ones, sorted by node id. */
   members(): readonly Member[] {
     return (this.#sorted ??= [...this.#members.values()].sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1)));
   }
@@ -102,15 +111,18 @@ export class PeerSelection {
   }
 
   /**
-   * Members that may hold versions of this node which its own disk has lost: all enlisted or live ones. In a large
-   * cluster, those that this member keeps a stream to are enough.
+   * The members that may hold writes which this node's own disk has lost: all that are live or `enlisted` in the member
+   * table. In a large cluster, those that this member keeps a stream to are enough.
    */
   confirmingMembers(enlisted: readonly NodeId[]): NodeId[] {
     if (this.#delivery.isRelayed) return [...this.up().keys()].filter((node) => this.#delivery.keepsStreamTo(node));
     return [...new Set([...enlisted, ...this.up().keys()])].filter((node) => node !== this.#node);
   }
 
-  /** Peers for anti-entropy: fit ones if there are any. A repair of lost data needs the rows of all members, fit or not. */
+  /**
+   * The peers for anti-entropy, preferring fit ones. A replica that is missing data on which its rows depend uses all
+   * peers, because its repair may need the rows of every member.
+   */
   syncPeers(): readonly NodeId[] {
     const reachable = this.#streams.reachable();
     const fit = this.#store.isComplete ? reachable.filter((node) => !this.#unfit.has(node)) : [];
@@ -118,7 +130,8 @@ export class PeerSelection {
   }
 
   /**
-   * When each live member was last heard of. Without a stream to a member, we rely on membership's word that it is up.
+   * When each live member was last heard from. For a member without a permanent stream, membership is trusted, and the
+   * result is the current time.
    */
   lastHeardOfLive({ monotonicMs }: Now): Map<NodeId, number> {
     const up = [...this.up().keys()];

@@ -1,4 +1,10 @@
-/** The database as the agent sees it. The agent package is pure, so `store` implements this interface. */
+/**
+ * The interfaces through which replication uses the database. This package does no I/O, so the `database` package
+ * implements them with SQLite.
+ *
+ * Each database writes under an id, its origin, and numbers its transactions as versions. A replica holds a version
+ * once it has received and recorded it. The other terms are explained in ops/guide/inside/replication.md.
+ */
 import type {
   ApplyOutcome,
   Change,
@@ -19,71 +25,81 @@ import type {
   WriteOutcome,
 } from "@patina/base";
 
-/** The cluster's list of enlisted members, kept as replicated rows. */
+/** The cluster's replicated member table. A node that is listed there is enlisted, and tombstones are kept for it. */
 export interface MembersPort {
   /** All enlisted nodes, whether they are up or not. */
   roster(): readonly NodeId[];
-  /** The databases that these nodes are enlisted with. */
+  /** The origin id of each enlisted node's database. */
   copies(): readonly OriginId[];
   /** The enlisted nodes without a recorded departure. Majorities are counted among these. */
   voters(): readonly NodeId[];
   /** The nodes that were evicted and have not enlisted again. */
   evicted(): NodeId[];
-  /** The other members no longer wait for this database. */
+  /** Whether this database was evicted, so that the other members no longer keep tombstones for it. */
   readonly isSelfEvicted: boolean;
   /** The node was evicted and has not enlisted again. */
   isNodeEvicted(node: NodeId): boolean;
-  /** How and when the node went away. Undefined if it has returned since, or never went. */
+  /** How and when the node departed. Undefined if it has since returned, or never departed. */
   departure(node: NodeId): { readonly how: Departure; readonly hlc: Hlc } | undefined;
   /** The write that enlists this node. Undefined if it is enlisted already. */
   enlistment(): RowWrite | undefined;
   /** The write that evicts a node. Undefined if the node is not enlisted. */
   eviction(node: NodeId): RowWrite | undefined;
-  /** The write that records a departure, or without `how` a return. */
+  /** The write that records a node's departure, or its return if `how` is undefined. */
   departing(node: NodeId, how: Departure | undefined): RowWrite;
 }
 
 export type Departure = "left" | "dead";
 
-/** Tombstones: which deletions are remembered, and which are forgotten. */
+/** Manages tombstones, which are the records of deleted rows. A deletion is forgotten once its tombstone is purged. */
 export interface DeletionsPort {
   /**
-   * All members hold these versions and any older write that they beat. Tombstones of these versions may be forgotten
-   * if they are older than `before`, or than `beforeIfMany` when there are very many.
-   * `settled` are the versions held when this copy was last complete; by default `heads`.
+   * Reports that all members hold the versions in `heads`, as well as any older write that these replaced. Their
+   * tombstones may be purged if they are older than `before`, or than `beforeIfMany` when there are very many.
+   * `settled` is what this replica held when it last had all its dependencies, and defaults to `heads`.
    */
   noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled?: Heads): void;
-  /** Whether the tombstones approach the number beyond which young ones are forgotten, too. Throws `store-failed`. */
+  /** Whether the number of tombstones is nearing the limit above which they are purged early. Throws `store-failed`. */
   areMany(): boolean;
-  /** Forgets nothing until the next `noteStable`. */
+  /** Stops purging until the next `noteStable`. */
   pause(): void;
-  /** See `Forgetting.heads`. It includes what merged peers had forgotten, and stays the same map until more is forgotten. Throws `store-failed`. */
+  /**
+   * For each origin, the latest version whose tombstones were purged here or by a merged peer. It returns the same map
+   * object until more is purged. Throws `store-failed`.
+   */
   forgotten(): Heads;
-  /** See `Forgetting.horizon`; 0 if nothing is forgotten. Throws `store-failed`. */
+  /** The latest timestamp of any purged tombstone, or 0 if there is none. Throws `store-failed`. */
   readonly horizon: Hlc;
-  /** See `Forgetting.settled`. Throws `store-failed`. */
+  /** The versions that this replica held in full when it purged tombstones. Throws `store-failed`. */
   settled(): Heads;
-  /** Records that this copy has caught up with every member. Throws `store-failed`. */
+  /** Records that this replica has caught up with every member. Throws `store-failed`. */
   noteCaughtUp(): void;
 }
 
-/** The store's part in a merge with all rows of a peer (`replica/merge.ts`). Every method may throw `store-failed`. */
+/**
+ * The database's part in merging a peer's snapshot (`replica/merge.ts`), which finds deleted rows by mark and sweep.
+ * Every method may throw `store-failed`.
+ */
 export interface MergesPort {
-  /** Whether this copy has every row that it committed. A peer would take a row that the disk has lost for deleted. */
+  /** Whether this replica still has every row that it committed. A merging peer would treat a lost row as deleted. */
   hasAllRows(): boolean;
   /** Drops all marks. */
   reset(): void;
-  /** Remembers that the peer has these rows. */
+  /** Marks these rows as present in the peer's snapshot. */
   mark(changes: readonly Change[]): void;
-  /** Looks at the next rows, and removes the unmarked ones of these versions that are stamped up to `horizon`. */
+  /**
+   * Checks the next `rowsMax` rows, and removes unmarked rows of the given versions with a timestamp up to `horizon`.
+   */
   sweep(
     versions: ReadonlyMap<OriginId, Ranges>,
     horizon: Hlc,
     rowsMax: number,
   ): { readonly rows: readonly ChangedRow[]; readonly isDone: boolean };
-  /** Holds these versions, and takes over what the peer has forgotten, in one transaction. */
+  /** Records the versions as held and adopts the peer's record of purged tombstones, in one transaction. */
   finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: Forgetting | undefined): void;
-  /** Stops waiting for versions of these origins. Returns whether rows stay whose versions are not held. */
+  /**
+   * Stops waiting for the lost versions of these origins. Returns whether any rows remain whose versions are not held.
+   */
   giveUp(origins: readonly OriginId[]): boolean;
 }
 
@@ -95,15 +111,20 @@ export interface ChainsPort {
   own(version: number): bigint | undefined;
 }
 
-/** What a database remembers about other copies of itself. Every member may throw `store-failed`. */
+/** What a database knows about clones and other copies of itself. Every access may throw `store-failed`. */
 export interface LineagePort {
-  /** The present id was given at another address or in another directory, where a copy may still use it. */
+  /**
+   * The current origin id was created at another address or in another directory, where a copy may still be using it.
+   */
   readonly hasMoved: boolean;
-  /** At this start, the checkpoint store had later versions of the present id, or did not answer. */
+  /**
+   * The result of checking this database against the object store at startup. It is `old-copy` if the checkpoints have
+   * later versions of the current origin, and `unconfirmed` if the store did not respond.
+   */
   readonly storeDoubt?: "old-copy" | "unconfirmed" | undefined;
-  /** Per earlier id of this database, the version after which peers may hold other content under its numbers. */
+  /** For each earlier origin id of this database, the version after which peers may hold different content. */
   readonly forks: Heads;
-  /** The next durable commit puts them on disk. */
+  /** Replaces `forks`. The next durable commit writes the new value to disk. */
   setForks(forks: Heads): void;
 }
 
@@ -112,8 +133,8 @@ export interface StorePort {
   /** The id under which this database issues versions. */
   readonly origin: OriginId;
   /**
-   * Issues later versions under a new id, because another copy of this database may have issued the next ones. Throws
-   * `store-failed`.
+   * Switches to a new origin id, because another copy of this database may already have used the next version numbers.
+   * Throws `store-failed`.
    */
   renew(): void;
   readonly chains: ChainsPort;
@@ -125,10 +146,11 @@ export interface StorePort {
    */
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[];
   /**
-   * Merges the changes and marks their versions as held, in one transaction. Throws `store-failed` if nothing was
-   * committed. `dependencies` are versions that a peer's rows relied on when it read these changes back from them. The
-   * peer's answer lacks rows that later versions of others had overwritten, so this state is complete only once those
-   * versions are held, too.
+   * Applies the changes and records their versions as held, in one transaction. Throws `store-failed` if nothing was
+   * committed.
+   *
+   * A peer that rebuilds old changes from its current rows omits rows that later versions have overwritten.
+   * `dependencies` lists those later versions, and this replica is incomplete until it holds them too.
    */
   apply(changes: readonly Change[], empties: readonly EmptyVersions[], dependencies: Heads): ApplyOutcome;
   /** True while every `commit` and `apply` would fail, as on a full disk. */
@@ -136,16 +158,20 @@ export interface StorePort {
   /** Whether all versions that the rows here depend on are held. */
   readonly isComplete: boolean;
   /**
-   * Per origin, the latest version that the rows here may depend on, held or not. It accompanies everything that is
-   * read back from these rows.
+   * For each origin, the latest version that the rows here may depend on, whether held or not. It is sent with all
+   * changes that are rebuilt from these rows.
    */
   dependencies(): Heads;
   readonly held: HeldVersions;
-  /** All of `held`. That takes longer with every origin, so it is not for work that each change or frame causes. */
+  /**
+   * A copy of all of `held`. Its cost grows with the number of origins, so do not call it for every change or frame.
+   */
   holdings(): Holdings;
   /** The latest timestamp issued or observed. */
   highWater(): Hlc;
-  /** The content of the `wanted` versions that are held, oldest first, about `bytesMax` of it, or less if `lookups` run out. */
+  /**
+   * Reads the held versions among `wanted`, oldest first. It stops after about `bytesMax`, or when `lookups` runs out.
+   */
   extract(
     origin: OriginId,
     wanted: Ranges,
@@ -153,9 +179,9 @@ export interface StorePort {
     lookups?: Lookups,
   ): { readonly changes: readonly Change[]; readonly empty: Ranges };
   /**
-   * One piece of all rows, grouped by the version that wrote them, starting at a cursor. Merging all pieces gives the
-   * effect of every version held when the first was read, or of versions that have overwritten it. Versions in
-   * quarantine are left out. An invalid cursor starts from the beginning.
+   * Reads one piece of a snapshot, starting at the cursor `after`, or at the beginning if that is invalid. Rows are
+   * grouped by the version that wrote them. Together, the pieces contain the effect of every version that was held when
+   * the first piece was read, unless a later version has overwritten it. Versions in quarantine are left out.
    */
   snapshot(
     after: Uint8Array | undefined,
@@ -169,8 +195,8 @@ export interface StorePort {
   /** Versions of an origin that are held but could not be applied. */
   quarantinedIn(origin: OriginId): Ranges;
   /**
-   * Digest of all rows, 64 hex digits. Copies that hold the same versions must have the same digest. Undefined while
-   * the rows may differ for a known reason: a dependency is missing, or a change is in quarantine.
+   * The digest of all rows, as 64 hex digits. Replicas that hold the same versions must have the same digest. It is
+   * undefined while the rows may differ for a known reason: a dependency is missing, or a change is in quarantine.
    */
   comparableDigest(): string | undefined;
   /** Digest of the cluster's data as it is now. */

@@ -1,7 +1,8 @@
 /**
- * Inputs and effects of an agent, as plain data. The driver performs the effects in order. What an effect reports is
- * already committed. Membership, which in production has its own thread and socket, tells the agent who the members
- * are.
+ * The inputs that `Agent.handle` accepts and the effects that it returns, as plain data. The agent does no I/O, so a
+ * driver (the daemon or the simulator) turns socket and timer events into inputs, and carries out the effects in order.
+ * Anything that an effect reports has already been committed. The agent learns who the members are from the failure
+ * detector (membership), which has its own thread and socket in production.
  */
 import type {
   AppError,
@@ -39,7 +40,7 @@ export type AgentTimer =
 
 export type Input =
   | { readonly kind: "start" }
-  /** Whether a cluster that this agent would found seems to exist already. */
+  /** Reports whether the cluster that this empty agent would create seems to exist already. */
   | { readonly kind: "doubted"; readonly isDoubted: boolean }
   /** News from the node's membership: see `MembershipEffect`. */
   | MemberInput
@@ -54,7 +55,7 @@ export type Input =
   | { readonly kind: "stream-frame"; readonly stream: StreamId; readonly bytes: Uint8Array }
   /** This many bytes have left the process. */
   | { readonly kind: "stream-flushed"; readonly stream: StreamId; readonly bytes: number }
-  /** `isRefused`: the stream never opened, because nothing listens at that address. */
+  /** `isRefused` means that the stream never opened, because nothing is listening at the address. */
   | {
       readonly kind: "stream-closed";
       readonly stream: StreamId;
@@ -66,17 +67,17 @@ export type Input =
   | { readonly kind: "write"; readonly writes: readonly Ticketed[] };
 
 export type MemberInput =
-  /** A lookup has shown that this seed is the node itself. */
+  /** A name lookup has shown that this seed is the node itself. */
   | { readonly kind: "own-seed"; readonly seed: string }
   | { readonly kind: "member"; readonly member: Member; readonly previous: MemberState | undefined }
   | { readonly kind: "forgotten"; readonly node: NodeId }
-  /** This host is overloaded: regular work should come so many times less often. */
+  /** This host's load has changed. Intervals of periodic work should be multiplied by `factor`, which is normally 1. */
   | { readonly kind: "slowdown"; readonly factor: number }
   | { readonly kind: "fitness"; readonly node: NodeId; readonly isFit: boolean };
 
 /**
- * The transport refused something before it reached the agent: how often, and the last sender. There are only a few
- * fixed reasons.
+ * The transport rejected datagrams or streams before they reached the agent. `times` says how many, and `from` is the
+ * last sender. `reason` is one of a few fixed values.
  */
 export interface RefusedInput {
   readonly kind: "refused";
@@ -93,7 +94,7 @@ export type StreamFault =
   | "second-greeting"
   | "other-release"
   | "foreign-cluster"
-  /** Our cluster, but before or after a restore. */
+  /** The peer belongs to this cluster, but to a generation from before or after a restore. */
   | "other-generation"
   /** The node differs from the one in its certificate or the one that was dialed. */
   | "wrong-node"
@@ -101,6 +102,7 @@ export type StreamFault =
   /** A later process with the same node id is running, or was. */
   | "outlived-start";
 
+/** A write, with the number by which the driver matches it to its `outcome` effect. */
 export interface Ticketed {
   readonly ticket: number;
   readonly write: Write;
@@ -124,9 +126,10 @@ export type Effect =
   | { readonly kind: "outcome"; readonly ticket: number; readonly outcome: WriteOutcome }
   | { readonly kind: "event"; readonly event: AgentEvent };
 
-/** `replica/merge.ts` explains these. */
+/** Why a member merges a snapshot of a peer's rows. `replica/merge.ts` explains each reason. */
 export type MergeReason = "behind" | "outdated" | "lost-writer" | "differing";
 
+/** Why a database switches to a new origin id. See `replica/stale-disk-check.ts`. */
 export type RenewReason = "old-copy" | "moved" | "unconfirmed" | "forked" | "evicted";
 
 /** Events for logs, metrics and subscriptions. The agent itself neither logs nor counts. */
@@ -140,7 +143,7 @@ export type AgentEvent =
   | { readonly kind: "forked"; readonly origin: OriginId; readonly version: number }
   /** Two members hold the same versions but have different rows. They merge their rows next. */
   | { readonly kind: "divergence"; readonly peer: NodeId; readonly ours: string; readonly theirs: string }
-  /** The first time since the start that both have the same versions and rows, or `isAgain` after a divergence. */
+  /** This member and the peer have the same versions and rows, for the first time or (`isAgain`) after a divergence. */
   | { readonly kind: "agreed"; readonly peer: NodeId; readonly isAgain: boolean }
   /** An origin's clock is so far ahead that its changes wait. Either its clock is wrong or ours is. */
   | { readonly kind: "clock-ahead"; readonly origin: OriginId; readonly aheadMs: number }
@@ -149,9 +152,12 @@ export type AgentEvent =
    * first compared.
    */
   | { readonly kind: "synced"; readonly peer: NodeId }
-  /** The copy has become stale or current, or the late members have changed. */
+  /** The replica has become stale or current, or the set of members with overdue changes is different. */
   | { readonly kind: "freshness"; readonly freshness: Freshness; readonly before: Freshness }
-  /** This member merges all rows of a peer. `removed` counts rows whose deletion that peer had forgotten. */
+  /**
+   * A merge of a peer's snapshot has begun or ended. `removed` counts deleted rows whose tombstones the peer had
+   * purged.
+   */
   | {
       readonly kind: "merge";
       readonly state: "begun" | "done";
@@ -159,7 +165,7 @@ export type AgentEvent =
       readonly reason: MergeReason;
       readonly removed: number;
     }
-  /** This member's disk has lost rows, so it does not let the peer merge them. */
+  /** This member's disk has lost rows, so it has rejected the peer's request for a snapshot. */
   | { readonly kind: "rows-missing"; readonly peer: NodeId }
   /** This member stopped waiting for lost versions, after merging the rows of one complete member, or of all. */
   | { readonly kind: "restituted"; readonly origins: readonly OriginId[]; readonly from: "one" | "all" }
@@ -172,15 +178,18 @@ export type AgentEvent =
   | { readonly kind: "outlived"; readonly boot: number }
   /** A later process with this node's id is running and has superseded this one. */
   | { readonly kind: "doubled"; readonly boot: number; readonly address: string }
-  /** The queue for this peer is full. It gets only heads until it has caught up. */
+  /** The send queue for this peer is full. Until it drains, the peer gets only version numbers instead of changes. */
   | { readonly kind: "peer-lagging"; readonly peer: NodeId }
   /**
-   * This member writes faster than it may push. Others fetch its changes later, without versions overwritten meanwhile.
+   * This member has exceeded its rate limit for pushing changes, or is within it again. While it is over the limit,
+   * peers fetch its changes later, without the rows that have been overwritten in the meantime.
    */
   | { readonly kind: "over-budget"; readonly isOver: boolean }
   /** The member's thread lags, or it keeps dying and returning. Until it is fit again, no relay work is given to it. */
   | { readonly kind: "fitness"; readonly node: NodeId; readonly isFit: boolean }
-  /** `code` is for counting. Refusals by the transport have none, because they are counted on arrival. */
+  /**
+   * A stream or datagram was rejected. `code` is for metrics, and is absent if the transport has already counted it.
+   */
   | { readonly kind: "refused"; readonly from: string; readonly reason: string; readonly code?: StreamFault }
   /** The database accepts no more writes. The driver must stop the process. */
   | { readonly kind: "store-failed"; readonly error: AppError };

@@ -1,11 +1,15 @@
-/** What a node stores about the other members for its next start. */
+/**
+ * The record that a node saves to disk about each other member. After a restart, the node uses these records to find
+ * its cluster again, and to keep counting how long a dead member has been away.
+ */
 import { isMember, type Member } from "@patina/membership";
 
 export interface Remembered extends Member {
-  /** For a member that was down: how long, as far as this node could observe. */
+  /** How long the member had been down, as far as this node had observed. Absent if it was up. */
   readonly goneForMs?: number | undefined;
 }
 
+/** Validates a record that was read from disk. */
 export function isRemembered(value: unknown): value is Remembered {
   if (!isMember(value)) return false;
   const { goneForMs = 0 } = value as { readonly goneForMs?: unknown };

@@ -1,6 +1,7 @@
 /**
- * A whole node on one thread: membership and agent behind one step function, which passes their messages on at once.
- * Simulations and tests use it. In production, membership has its own thread and exchanges the same messages.
+ * Runs a whole node on one thread, for simulations and tests. It puts the failure detector (`Membership`) and the
+ * replication logic (`Agent`) behind one `handle` method, and passes messages between them immediately. In production,
+ * membership has its own thread, and exchanges the same messages with the agent.
  */
 import type { NodeId, Now } from "@patina/base";
 import type { Start } from "@patina/gossip";
@@ -107,6 +108,7 @@ export class SingleThread {
     }
   }
 
+  /** Delivers the effects that are meant for the agent, and returns the rest. */
   #ofMembership(effects: readonly MembershipEffect[], now: Now): NodeEffect[] {
     return effects.flatMap((effect): NodeEffect[] => {
       switch (effect.kind) {
@@ -123,6 +125,7 @@ export class SingleThread {
     });
   }
 
+  /** Delivers the effects that are meant for membership, and returns the rest. */
   #ofAgent(effects: readonly Effect[], now: Now): NodeEffect[] {
     return effects.flatMap((effect): NodeEffect[] => {
       if (effect.kind !== "heard" && effect.kind !== "unreachable") return [effect];

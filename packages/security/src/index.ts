@@ -1,6 +1,7 @@
 /**
- * Proves who a member or a caller is: encrypted datagrams, certificates for streams, signed requests, and the files with their
- * keys. It must not decide what a caller may do; `api` and `contract` own the rights.
+ * The `security` package authenticates members and API clients. It provides encrypted datagrams, certificates for
+ * streams and signed requests, and reads the files with their keys. It must not decide what a client is allowed to do,
+ * because permissions belong to the `api` and `contract` packages.
  */
 export {
   type Authority,

@@ -1,4 +1,6 @@
-/** Addresses in the form `host:port`. */
+/**
+ * Parses network addresses of the form `host:port`, and turns a failure to listen on one into an error with a remedy.
+ */
 import { AppError } from "@patina/base";
 
 export interface Address {
@@ -27,7 +29,7 @@ export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || host.startsWith("127.");
 }
 
-/** A socket for both families reports the IPv4 address `a.b.c.d` as `::ffff:a.b.c.d`. */
+/** Converts `::ffff:a.b.c.d`, which is how a dual-stack socket reports an IPv4 address, back to `a.b.c.d`. */
 export function unmapped(ip: string): string {
   return ip.startsWith("::ffff:") && ip.includes(".") ? ip.slice("::ffff:".length) : ip;
 }

@@ -1,6 +1,7 @@
 /**
- * A small file that an agent replaces while it runs, such as its list of peers. Other threads write and sync it, so a slow disk delays
- * no answer. Like `writeDurably`, a power loss leaves the old content or the new.
+ * Writes a small file that a running agent replaces from time to time, such as its list of peers. Node's thread pool
+ * does the writing and syncing, so a slow disk does not delay requests. As with `writeDurably`, a power loss leaves
+ * either the old content or the new.
  */
 import { open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -8,7 +9,7 @@ import { dirname } from "node:path";
 export class BackgroundFile {
   readonly #path: string;
   readonly #onWritten: (failure: Error | undefined) => void;
-  /** Only the latest text waits, however many have come during a write. */
+  /** The text to write next. If several texts arrive during a write, only the latest is kept. */
   #waiting: string | undefined;
   #writing: Promise<void> | undefined;
 
@@ -37,7 +38,7 @@ export class BackgroundFile {
   }
 }
 
-/** For a caller that awaits each write before it begins the next one. */
+/** Replaces a file atomically and durably, without blocking. Calls for the same path must not overlap. */
 export async function writeInBackground(path: string, text: string): Promise<undefined> {
   const aside = `${path}.new`;
   await sync(aside, text);
@@ -45,7 +46,7 @@ export async function writeInBackground(path: string, text: string): Promise<und
   await sync(dirname(path));
 }
 
-/** With a text, it writes the file first. */
+/** Syncs a file or directory to disk. If `text` is given, it is written to the file first. */
 async function sync(path: string, text?: string): Promise<void> {
   const file = await open(path, text === undefined ? "r" : "w");
   try {

@@ -1,9 +1,14 @@
-/** Tells the starts of the operating system apart. */
+/**
+ * Reads the kernel's boot id, which changes whenever the host reboots. Comparing it with a saved id tells a reboot from
+ * a mere restart of the agent.
+ */
 import { existsSync, readFileSync } from "node:fs";
 
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
 
-/** Undefined except on Linux. It keeps the kernel's line end, as stored journals of live queries have it. */
+/**
+ * Returns undefined except on Linux. The trailing newline is kept, because saved journals of live queries include it.
+ */
 export function bootId(): string | undefined {
   return existsSync(BOOT_ID) ? readFileSync(BOOT_ID, "utf8") : undefined;
 }

@@ -1,4 +1,8 @@
-/** The one place that reads a clock. */
+/**
+ * The only place in an agent that reads the system's clocks. An agent installs a `TrustedClock`, which corrects the
+ * wall clock if it disagrees with the other members' clocks. The main thread shares that correction with its worker
+ * threads, so all of them use the same time.
+ */
 import { performance } from "node:perf_hooks";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
 import type { Now, TrustedClock } from "@patina/base";
@@ -6,10 +10,10 @@ import type { Now, TrustedClock } from "@patina/base";
 const CORRECTION = "patina-clock-correction";
 
 let trusted: TrustedClock | undefined;
-/** In ms, what the main thread has last added to the host's clock. Its other threads add the same. */
+/** The milliseconds that the main thread last added to the host's clock, in memory that all threads share. */
 let correction = getEnvironmentData(CORRECTION) as Float64Array | undefined;
 
-/** In an agent, the time that it believes. In other programs, that of the host. */
+/** Returns the corrected time in an agent, and the host's time in other programs. */
 export function systemNow(): Now {
   const host = hostNow();
   if (correction === undefined) return host;
@@ -19,7 +23,7 @@ export function systemNow(): Now {
   return now;
 }
 
-/** Lets `systemNow` read this clock, also in threads that start later, until the result is called. */
+/** Makes `systemNow` use this clock, including in threads that start later. Returns a function that undoes that. */
 export function useClock(clock: TrustedClock): () => void {
   [trusted, correction] = [clock, new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT))];
   setEnvironmentData(CORRECTION, correction);
@@ -28,12 +32,12 @@ export function useClock(clock: TrustedClock): () => void {
   };
 }
 
-/** The host's own clocks, right or wrong. */
+/** Returns the host's clocks without any correction. */
 export function hostNow(): Now {
   return { monotonicMs: performance.now(), wallMs: Date.now() };
 }
 
-/** For hot paths, which need no wall clock. */
+/** Reads only the monotonic clock, for hot paths that do not need the wall clock. */
 export function monotonicMs(): number {
   return performance.now();
 }

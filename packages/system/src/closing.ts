@@ -1,4 +1,7 @@
-/** Closes resources in the opposite order of opening. A failure does not keep the others open. */
+/**
+ * A stack of clean-up steps. Code that opens several resources adds a step for each, and `closeAll` runs the steps in
+ * reverse order. If one step fails, the remaining resources are still closed.
+ */
 export class Closing {
   readonly #steps: (() => Promise<void> | void)[] = [];
 
@@ -19,7 +22,7 @@ export class Closing {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** For a start that failed: throws the original error, not errors of closing. */
+  /** Cleans up after a failed start. It rethrows the original error, and ignores any errors from closing. */
   async closeAfter(reason: unknown): Promise<never> {
     await this.closeAll().catch(() => undefined);
     throw reason;

@@ -1,6 +1,7 @@
 /**
- * Changes files and directories so that the change is on disk when the call returns. A power cut before that leaves either the old
- * content or the new, never a mixture or an empty file. These calls block, so a running agent uses `BackgroundFile` for routine writes.
+ * File operations whose result is on disk when they return. If the power fails earlier, a file has either its old
+ * content or the new one, and is never partly written or empty. These functions block the thread, so a running agent
+ * uses `BackgroundFile` for routine writes.
  */
 import {
   closeSync,
@@ -24,15 +25,16 @@ export interface Owner {
 }
 
 /**
- * Readers see either the old content or the new. Default mode: the process's umask. Default owner: the process's user.
- * Throws EPERM, and changes nothing, if the process may not give the file to `owner`.
+ * Replaces a file atomically. By default, the mode follows the umask, and the owner is the process's user. Throws
+ * EPERM, without changing the file, if the process is not allowed to give it to `owner`.
  */
 export function writeDurably(path: string, text: string, mode?: number, owner?: Owner): void {
   const aside = `${path}.new`;
   const file = openSync(aside, "w", mode);
   try {
     if (owner !== undefined) fchownSync(file, owner.uid, owner.gid);
-    if (mode !== undefined) fchmodSync(file, mode); // An existing file, left by a killed run, keeps its old mode.
+    // A temporary file that a killed process left behind would otherwise keep its old mode.
+    if (mode !== undefined) fchmodSync(file, mode);
     writeFileSync(file, text);
     fsyncSync(file);
   } finally {

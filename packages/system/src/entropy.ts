@@ -1,4 +1,7 @@
-/** The only source of real randomness: ids, keys, and the seeds of all pseudo-random numbers. */
+/**
+ * An agent's only source of real randomness, for ids, keys and the seeds of its pseudo-random generators. Keeping it in
+ * one place lets the rest of the code stay deterministic, so that simulations can be replayed.
+ */
 import { randomBytes } from "node:crypto";
 import type { DbId, NodeId } from "@patina/base";
 
@@ -15,7 +18,7 @@ export function newKey(): Uint8Array {
   return randomBytes(32);
 }
 
-/** A random start for a counter, below 2^52, so that it never reaches the greatest exact integer. */
+/** A random initial value for a counter. It is below 2^52, so the counter never outgrows JavaScript's safe integers. */
 export function newCounter(): number {
   return randomBytes(4).readUInt32LE() * 2 ** 20 + (randomBytes(4).readUInt32LE() >>> 12);
 }

@@ -1,13 +1,20 @@
-/** Lets TCP reach a far host whose name has several addresses. */
+/**
+ * Makes TCP connections work to distant hosts whose names resolve to several addresses. Node tries the addresses in
+ * turn, and gives up on each but the last after 250 ms. That is less than a round trip between some continents, so this
+ * file raises the timeout.
+ */
 import { getDefaultAutoSelectFamilyAttemptTimeout, setDefaultAutoSelectFamilyAttemptTimeout } from "node:net";
 
 /**
- * Node aborts its attempt at every address but the last after 250 ms, which is less than a round trip between continents. An address that
- * swallows packets delays each new connection by this time, so it is no longer. The published client has the same number.
+ * The timeout is no higher than this, because an address that drops packets delays every new connection by this long.
+ * The published client library uses the same value.
  */
 const ADDRESS_WITHIN_MS = 1000;
 
-/** Holds for all connections of this thread, also those of libraries. Each frame of a program or a thread calls it first. */
+/**
+ * Applies to all connections of the calling thread, including those of libraries. Every program and thread calls it
+ * first.
+ */
 export function waitForFarAddresses(): void {
   setDefaultAutoSelectFamilyAttemptTimeout(Math.max(ADDRESS_WITHIN_MS, getDefaultAutoSelectFamilyAttemptTimeout()));
 }

@@ -1,15 +1,17 @@
 /**
- * Replaces several files of one directory in a single step, such as a certificate and its key. Whenever the power fails, their usual
- * paths lead either to all the old contents or to all the new ones, so a reader needs no recovery and no knowledge of this method.
+ * Replaces several files in one directory atomically, such as a certificate and its key. If the power fails at any
+ * point, their usual paths lead either to all the old contents or to all the new ones. Readers therefore need no
+ * recovery, and need not know about this mechanism.
  *
- * A rename replaces only one name. So for a moment, each file becomes a symbolic link through one shared link, `current`:
+ * A rename can replace only one name at a time. Each file therefore briefly becomes a symbolic link that goes through
+ * one shared link, `current`, and a single rename of that link switches them all:
  *
  *   member.key → .iad.swap/current/member.key
  *   .iad.swap/current → old, and then → new
  *   .iad.swap/old/member.key       a hard link to the old file
  *   .iad.swap/new/member.key
  *
- * Afterwards they are plain files again. The next call tidies up after an interrupted one.
+ * Afterwards, they are turned back into plain files. If a call is interrupted, the next call cleans up.
  */
 import { chmodSync, existsSync, linkSync, mkdirSync, readdirSync, readFileSync, symlinkSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
@@ -22,16 +24,17 @@ export interface NamedFile {
   readonly secret: boolean;
 }
 
-/** The agent's user must get through these directories under any umask. The files have their own modes. */
+/** The agent's user must be able to enter the swap directories, whatever the umask. The files have their own modes. */
 const PASSABLE = 0o755;
-/** From `old` back to the directory of the files. */
+/** The relative path from `old` back to the directory that has the files. */
 const UP = "../../";
-/** The file system has no links, or this user may not make them here. */
+/** The error codes which mean that the file system does not support links, or that this user may not create them. */
 const CANNOT_LINK = ["EPERM", "EACCES", "EROFS", "ENOTSUP", "ENOSYS", "EXDEV"];
 
 /**
- * Owners, modes and the operator's own links are kept, as by `writeSecret`. `set` names this set of files, since a directory
- * may have several. Where links cannot be made, the files are replaced one by one, in the given order.
+ * Replaces the files atomically. Like `writeSecret`, it preserves owners, modes and any symbolic links that the
+ * operator has set up. `set` is a name for this group of files, because a directory may have several groups. Where
+ * links cannot be created, the files are replaced one by one, in the given order.
  */
 export function writeTogether(dir: string, set: string, files: readonly NamedFile[]): void {
   makeDirectoryDurably(dir);
@@ -78,11 +81,14 @@ class Swap {
     const [path, current, old] = [join(this.#dir, name), this.#path("current", name), this.#path("old", name)];
     const ownLink = linkTextOf(old);
     if (ownLink === undefined) return existsSync(current) ? moveDurably(current, path) : removeDurably(path);
-    // The operator keeps this file elsewhere, so the content goes there, and the link returns.
+    // The operator had linked this file to another location. Write the new content there, and restore that link.
     if (linkTextOf(this.#path("current")) === "new") writeInPlaceOf(current, old, readFileSync(current, "utf8"), false);
     this.#link(isAbsolute(ownLink) ? ownLink : ownLink.slice(UP.length), path);
   }
 
+  /**
+   * Creates the swap directory, with `current` pointing at the old contents. Returns false if links are not possible.
+   */
   #keepOld(files: readonly NamedFile[]): boolean {
     try {
       for (const made of [this.#path(), this.#path("old"), this.#path("new")]) {
@@ -104,6 +110,7 @@ class Swap {
     return true;
   }
 
+  /** Atomically replaces `path` with a symbolic link to `text`. */
   #link(text: string, path: string): void {
     const aside = this.#path("link");
     removeDurably(aside);
@@ -128,6 +135,6 @@ function hasText(path: string, text: string): boolean {
   try {
     return readFileSync(path, "utf8") === text;
   } catch {
-    return false; // It is missing or unreadable, and is replaced.
+    return false; // A missing or unreadable file counts as changed.
   }
 }

@@ -1,7 +1,10 @@
-/** Keeps an agent's memory near what it needs. */
+/**
+ * Keeps an agent's memory use close to what it needs. On a host with plenty of memory, V8 lets the heap grow to four
+ * times its live data before it collects garbage. An agent shares its host with the user's apps, so it makes V8 collect
+ * sooner.
+ */
 import { setFlagsFromString } from "node:v8";
 
-/** On a host with much memory, V8 lets the heap grow to four times its live data before it collects. An agent shares its host with the machines. */
 const GROWTH_PERCENT = 30;
 
 export function limitHeapGrowth(): void {

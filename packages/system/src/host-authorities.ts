@@ -1,13 +1,14 @@
 /**
- * The certificate authorities that this host trusts, for servers that are no part of the fleet. Node alone knows only its built-in ones, and
- * reads `NODE_EXTRA_CA_CERTS` only as it starts.
+ * Loads the certificate authorities (CAs) that the operating system trusts, for TLS connections to servers outside the
+ * fleet, such as an object store. By itself, Node trusts only its built-in CAs, and reads `NODE_EXTRA_CA_CERTS` only at
+ * startup.
  */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
 import { hostSettings } from "./host-settings.js";
 
-/** Where Debian, Red Hat, SUSE and Alpine keep them. */
+/** The CA bundles of Debian, Red Hat, SUSE and Alpine. */
 const BUNDLES = [
   "/etc/ssl/certs/ca-certificates.crt",
   "/etc/pki/tls/certs/ca-bundle.crt",
@@ -15,13 +16,16 @@ const BUNDLES = [
   "/etc/ssl/cert.pem",
 ];
 const DIRECTORIES = ["/etc/ssl/certs", "/etc/pki/tls/certs"];
-/** A larger file is no list of certificates. */
+/** Larger files cannot plausibly be CA bundles, and are skipped. */
 const FILE_BYTES_MAX = 4 << 20;
 const CERTIFICATE = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END (TRUSTED )?CERTIFICATE-----/g;
 
 let last: { readonly places: string; readonly context: SecureContext } | undefined;
 
-/** The files are read once, since parsing them blocks the thread for a tenth of a second. As in Go and curl, an intermediate CA needs no root. */
+/**
+ * Returns a TLS context that trusts the host's CAs. It is cached, because parsing the files blocks the thread for about
+ * 100 ms. As in Go and curl, a trusted intermediate CA is enough without its root.
+ */
 export function hostAuthorities(): SecureContext {
   const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: dirs, NODE_EXTRA_CA_CERTS: extra } = hostSettings();
   const places = JSON.stringify([bundle, dirs, extra]);
@@ -30,7 +34,7 @@ export function hostAuthorities(): SecureContext {
   return last.context;
 }
 
-/** For a client that needs its own context, because it has a certificate. */
+/** Returns the host's CAs as PEM, for a client that needs its own TLS context because it presents a certificate. */
 export function hostCertificates(): string[] {
   const { SSL_CERT_FILE: bundle, SSL_CERT_DIR: dirs, NODE_EXTRA_CA_CERTS: extra } = hostSettings();
   const files = [
@@ -58,6 +62,6 @@ function certificatesIn(file: string): string[] {
     if (!stats.isFile() || stats.size > FILE_BYTES_MAX) return [];
     return readFileSync(file, "latin1").match(CERTIFICATE) ?? [];
   } catch {
-    return []; // OpenSSL also passes over a file that it cannot read.
+    return []; // OpenSSL also skips files that it cannot read.
   }
 }

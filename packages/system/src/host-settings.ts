@@ -1,11 +1,12 @@
 /**
- * The variables with which a host tells all its programs about its proxy, its authorities and its journal. They are read here and not passed down, since
- * the processes that take and drill checkpoints need them too, and a caller that forgot them would bypass the proxy.
+ * Reads the standard environment variables that configure a host's HTTP proxy, trusted CAs and systemd journal. Unlike
+ * other settings, they are read where they are needed instead of being passed down. The child processes that take and
+ * test checkpoints need them too, and a caller that forgot to pass them on would bypass the proxy.
  */
 const NAMES = [
   "HTTPS_PROXY",
   "https_proxy",
-  // No request uses these four. They are read to warn of that.
+  // Patina ignores the next four variables, and reads them only to warn about that.
   "HTTP_PROXY",
   "http_proxy",
   "ALL_PROXY",

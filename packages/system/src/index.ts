@@ -1,7 +1,7 @@
 /**
- * What an agent needs of its host: time, randomness, addresses, threads, text files and durable writes, and the way in which long
- * work shares the main thread. No other part of an agent reads a clock or draws real randomness. It must not know about clusters, rows or
- * apps.
+ * The `system` package wraps what an agent needs from its host: clocks, randomness, network addresses, threads, text
+ * files and durable writes. It also lets long-running work share the main thread with requests. No other part of an
+ * agent reads a clock or uses real randomness. This package must not know about clusters, rows or apps.
  */
 export { addressIn, isLoopback, listenError, parseAddress, unmapped } from "./address.js";
 export { bootId } from "./boot-id.js";

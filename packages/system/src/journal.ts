@@ -1,4 +1,8 @@
-/** Gives lines on standard error a priority in systemd's journal, so that `journalctl -p warning` finds them. */
+/**
+ * Gives log lines a priority in systemd's journal, so that filters such as `journalctl -p warning` work. The journal
+ * reads the priority from a prefix on each line of standard error, so the prefix is added only when the output really
+ * goes there.
+ */
 import { fstatSync } from "node:fs";
 import { hostSettings } from "./host-settings.js";
 
@@ -13,11 +17,13 @@ let isJournal: boolean | undefined;
 /** Returns the text unchanged unless standard error is connected to the journal. */
 export function withPriority(priority: Priority, text: string): string {
   isJournal ??= isStderrTheJournal();
-  // The flag `m` would also match after U+2028, which JSON may contain in the middle of a line.
+  // The `m` flag is not used, because `^` would then also match after U+2028, which JSON may contain within a line.
   return isJournal ? text.replace(/(?<=^|\n)(?=[^\n])/g, PREFIXES[priority]) : text;
 }
 
-/** A process inherits the variable even if its output was redirected, so the device and inode in it must match. */
+/**
+ * A process inherits `JOURNAL_STREAM` even if its output is redirected, so compare its device and inode with stderr's.
+ */
 function isStderrTheJournal(): boolean {
   const { JOURNAL_STREAM: stream } = hostSettings();
   if (stream === undefined) return false;

@@ -1,4 +1,7 @@
-/** The IP addresses of this host, from its interfaces and routes. Its name cannot tell them: Debian gives that the address 127.0.1.1. */
+/**
+ * Finds this host's own IP addresses from its network interfaces and routing table. Resolving the host name would not
+ * work, because Debian, for example, maps it to 127.0.1.1.
+ */
 import { createSocket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
@@ -7,14 +10,16 @@ import { networkInterfaces } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { addressIn, isLoopback } from "./address.js";
 
-/** A host with containers has dozens of bridges. They come after its real interfaces. */
+/**
+ * Only the first addresses are used. A host with containers has dozens of bridges, listed after its real interfaces.
+ */
 const ADDRESSES_MAX = 4;
-/** Peers whose names are looked up in one search for a route. */
+/** How many peers' names are resolved in one search for a peer that has a route. */
 const PEERS_MAX = 3;
-/** A search that takes longer goes on in the background, and serves the next caller. */
+/** How long a caller waits for that search. A slower search continues in the background, for the next caller. */
 const SEARCH_WAIT_MS = 500;
 const LINK_LOCAL = /^(fe[89ab].:|169\.254\.)/i;
-/** Any port has the same route. */
+/** The port does not affect the route, so any will do. */
 const ANY_PORT = 9;
 
 /** The addresses at which other networks may reach this host, IPv4 first. */
@@ -23,7 +28,7 @@ export function interfaceAddresses(): string[] {
     const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
     return ipv4First(all.flatMap(({ address, internal }) => (internal || LINK_LOCAL.test(address) ? [] : address)));
   } catch {
-    return []; // A sandbox may forbid the question.
+    return []; // A sandbox may forbid listing the interfaces.
   }
 }
 
@@ -33,7 +38,10 @@ export async function addressesOfName(name: string): Promise<string[]> {
   return ipv4First([...new Set(found.map(({ address }) => address))]);
 }
 
-/** The address from which this host would send to `ip`; undefined without a route. Only the kernel is asked, and nothing is sent. */
+/**
+ * Returns the source address that this host would use to reach `ip`, or undefined if there is no route. Connecting a
+ * UDP socket only consults the kernel, and sends nothing.
+ */
 export async function sourceTowards(ip: string): Promise<string | undefined> {
   const socket = createSocket(isIPv6(ip) ? "udp6" : "udp4");
   try {
@@ -50,7 +58,7 @@ export async function sourceTowards(ip: string): Promise<string | undefined> {
 /** Finds the address at which the other members of a cluster see this host. */
 export class OwnAddresses {
   readonly #peers: () => readonly string[];
-  /** Is kept while it has a route, so that an outage of the resolver changes nothing. */
+  /** One peer's resolved address. It is reused for as long as it has a route, so that a DNS outage has no effect. */
   #peerIp: string | undefined;
   #search: Promise<void> | undefined;
 
@@ -59,7 +67,7 @@ export class OwnAddresses {
     this.#peers = peers;
   }
 
-  /** The address on the route to a peer. Without a peer, those of the first interfaces. */
+  /** Returns the source address of the route to a peer. If there is none, returns the first interfaces' addresses. */
   async find(): Promise<string[]> {
     const known = await this.#towardsPeer();
     if (known !== undefined) return [known];

@@ -1,4 +1,7 @@
-/** Finds out whether anything listens at an address. */
+/**
+ * Tests whether anything is listening at a `host:port` address, by opening a TCP connection and closing it again. It is
+ * used to check a host's seeds, and to probe peers that gossip cannot reach.
+ */
 import { lookup } from "node:dns/promises";
 import { connect } from "node:net";
 import { messageOf } from "@patina/base";
@@ -6,7 +9,7 @@ import { parseAddress } from "./address.js";
 
 const CONNECT_WITHIN_MS = 3000;
 
-/** Undefined if a connection opens. */
+/** Returns the reason why the connection failed, or undefined if it succeeded. */
 export async function whyUnreachable(address: string): Promise<string | undefined> {
   const { host, port } = parseAddress(address);
   try {

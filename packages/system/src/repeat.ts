@@ -1,12 +1,13 @@
 /**
- * One timer for all regular work of a thread. Waking an idle process costs more than most of that work, so it wakes once a second
- * for all of it.
+ * Runs all periodic jobs of a thread from one shared timer, which fires once a second. Waking an idle process costs
+ * more than most of these jobs, so separate timers would waste CPU time.
  */
 export type Stop = () => void;
 
 interface Job {
   readonly seconds: number;
   readonly work: () => void;
+  /** The seconds until the job's next run. */
   left: number;
 }
 
@@ -43,7 +44,7 @@ export class Repeater {
   }
 }
 
-/** Taken once: the timer is shared, so a test that fakes timers for a while must not stop it for all later work. */
+/** The real timer functions. A test that fakes timers for a while would otherwise stop the shared timer permanently. */
 const { setInterval, clearInterval } = globalThis;
 
 const shared = new Repeater((tick) => {
@@ -51,12 +52,18 @@ const shared = new Repeater((tick) => {
   return () => clearInterval(timer);
 });
 
-/** The first call may come up to a second early. Seconds in which the thread stalls do not count. The timer keeps no process alive. */
+/**
+ * Calls `work` at the given interval, until the returned function is called. The first call may be up to a second
+ * early, and time in which the thread is stalled does not count. The timer does not keep the process alive.
+ */
 export function everySeconds(seconds: number, work: () => void): Stop {
   return shared.everySeconds(seconds, work);
 }
 
-/** Like `everySeconds`, for work that takes a while. A call is left out while the last one still runs. `work` must not reject. */
+/**
+ * Like `everySeconds`, for asynchronous work. A run is skipped while the previous one is unfinished. `work` must not
+ * reject.
+ */
 export function everySecondsAlone(seconds: number, work: () => Promise<void>, repeat = everySeconds): Stop {
   let isRunning = false;
   return repeat(seconds, () => {

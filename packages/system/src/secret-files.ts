@@ -1,6 +1,7 @@
 /**
- * Writes certificates and secrets durably, since a key must survive a power failure if the data encrypted with it does. A
- * replaced file keeps its owner, its mode and its links, so that the agent's user can still read it.
+ * Writes keys, certificates and other secrets to files with the right permissions. The writes are durable, because a
+ * key must survive a power failure if the data encrypted with it does. A replaced file keeps its owner and mode, and
+ * symbolic links are followed, so that the agent's user can still read the file.
  */
 import { chmodSync, existsSync, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -9,13 +10,15 @@ import { makeDirectoryDurably, writeDurably } from "./durable-write.js";
 
 const SECRET_MODE = 0o600;
 const PUBLIC_MODE = 0o644;
-/** Permissions that a secret must not have: write for its group, and any for other users. Agents check the same. */
+/**
+ * The permissions that a secret must not have: write access for the group, and any for others. Agents check this too.
+ */
 const TOO_OPEN = 0o027;
 const GROUP_WRITE = 0o020;
 
 /**
- * Only the owner can read the file, from the first byte on. A replaced secret that its group could read stays readable to the
- * group.
+ * Writes a file that only its owner can read, from the moment that it is created. If it replaces a secret that the
+ * group could read, the group keeps that access.
  */
 export function writeSecret(path: string, text: string): void {
   writeInPlaceOf(path, path, text, true);
@@ -26,8 +29,9 @@ export function writePublic(path: string, text: string): void {
 }
 
 /**
- * Kubernetes makes every file of a volume writable for the pod's group when it mounts it. This takes that back for the user's own
- * files in a directory, which need not exist. Permissions for other users stay, so a key that has them is still refused.
+ * Removes the group's write permission from this user's files in a directory, if the directory exists. Kubernetes adds
+ * that permission to every file when it mounts a volume. Permissions for other users are not changed, so a key that
+ * they can read is still rejected.
  */
 export function undoGroupWrite(dir: string): void {
   for (const name of existsSync(dir) ? readdirSync(dir, { recursive: true, encoding: "utf8" }) : []) {
@@ -37,7 +41,7 @@ export function undoGroupWrite(dir: string): void {
   }
 }
 
-/** Writes `path` with the owner and the mode that a replacement of the file `replaced` must have. */
+/** Writes `path` with the owner and mode of the file `replaced`. A secret's mode is tightened if it is too open. */
 export function writeInPlaceOf(replaced: string, path: string, text: string, isSecret: boolean): void {
   const target = targetOf(path);
   const before = statSync(replaced, { throwIfNoEntry: false });
@@ -48,7 +52,7 @@ export function writeInPlaceOf(replaced: string, path: string, text: string, isS
   try {
     writeDurably(target, text, mode, { uid, gid });
   } catch (thrown) {
-    // A user namespace that does not know the owner reports EINVAL.
+    // This user may not set the owner (EPERM), or the owner is not mapped in this user namespace (EINVAL).
     if (!["EPERM", "EINVAL"].includes(String((thrown as NodeJS.ErrnoException).code))) throw thrown;
     writeDurably(target, text, mode);
     const warning = `${targetOf(replaced)} was of user ${uid} and group ${gid}, and now is yours: give it back, or its agent cannot read it`;
@@ -56,7 +60,7 @@ export function writeInPlaceOf(replaced: string, path: string, text: string, isS
   }
 }
 
-/** What a symbolic link points to, as it is written. Undefined for anything else. */
+/** Returns the unresolved target of a symbolic link, or undefined if the path is not a link. */
 export function linkTextOf(path: string): string | undefined {
   return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true ? readlinkSync(path) : undefined;
 }

@@ -1,23 +1,24 @@
 /**
- * How long work shares the main thread with answers. It works in steps, and after about a millisecond it gives way to whatever has
- * arrived meanwhile.
+ * Lets long-running work share the main thread with requests. The work runs in slices of about a millisecond, and after
+ * each slice it yields until the thread has handled all pending input.
  *
- * One turn of the event loop is not enough for that. Node reads only 32 datagrams of a socket in a turn, so steps of 30 ms with one turn
- * between them would let the DNS answer 1,000 queries a second, and drop the rest.
+ * Yielding for a single turn of the event loop is not enough, because Node reads only 32 datagrams per socket in each
+ * turn. With steps of 30 ms and one turn between them, a UDP service such as DNS could handle only 1,000 queries a
+ * second, and would drop the rest.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { monotonicMs } from "./clock.js";
 
-/** Work gives way after the step that exceeds this time. */
+/** A slice ends after the step that takes it past this duration. */
 export const SLICE_MS = 1;
-/** A turn of the event loop that is shorter has found next to nothing waiting. */
+/** If a turn of the event loop is shorter than this, almost no input was waiting. */
 const QUIET_TURN_MS = 0.25;
-/** After a process was frozen in the middle of a step, its work must not wait as long again. */
+/** Caps the pause. Otherwise, work that was frozen in the middle of a step would wait for as long again. */
 const GIVE_WAY_MS_MAX = 1000;
 
 /**
- * Calls `goOn` once the thread has done all that waited, and at least one turn of the event loop later. A thread that never catches up
- * goes on after `workedMs`, so long work gets half of its time, and cannot starve.
+ * Calls `resume` once the thread has handled all pending input, after at least one turn of the event loop. If the
+ * thread stays busy, it resumes after `workedMs`, so long-running work gets half of the time and cannot starve.
  */
 export function giveWay(workedMs: number, goOn: () => void, nowMs = monotonicMs): void {
   const latestMs = nowMs() + Math.min(workedMs, GIVE_WAY_MS_MAX);
@@ -26,11 +27,11 @@ export function giveWay(workedMs: number, goOn: () => void, nowMs = monotonicMs)
     if (atMs - lookedMs < QUIET_TURN_MS || atMs >= latestMs) goOn();
     else setImmediate(look, atMs);
   };
-  // The work may have run after this turn's sockets were read, so only the next turn can show that they are empty.
+  // The first check never counts as idle, because the work may have run after this turn's sockets were read.
   setImmediate(look, -Infinity);
 }
 
-/** For a loop of steps: `for (const slices = new Slices(); …; await slices.next())`. */
+/** Makes a loop yield between its steps: `for (const slices = new Slices(); …; await slices.next())`. */
 export class Slices {
   readonly #nowMs: () => number;
   #beganMs: number;
@@ -40,7 +41,7 @@ export class Slices {
     this.#beganMs = nowMs();
   }
 
-  /** Gives way for the step since the last call. */
+  /** Yields for at most as long as the step since the previous call took. */
   async next(): Promise<void> {
     const workedMs = this.#nowMs() - this.#beganMs;
     await new Promise<void>((resolve) => giveWay(workedMs, resolve, this.#nowMs));
@@ -48,15 +49,15 @@ export class Slices {
   }
 }
 
-/** For work that never ends, and so must leave the processor idle, too. */
+/** Limits background work that never finishes, and would otherwise use all idle CPU time. */
 export interface Ration {
-  /** The work ends after so much of it, and the caller continues it later. */
+  /** The total working time of one call. The caller continues the work later. */
   readonly workMs: number;
-  /** Between two slices. */
+  /** The pause between two slices. */
   readonly pauseMs: number;
 }
 
-/** Calls `step` until it returns false, or the ration is used up. The pauses keep no process alive. */
+/** Calls `step` until it returns false or the budget is used up. The pauses do not keep the process alive. */
 export async function inSlices(step: () => boolean, ration: Ration, nowMs = monotonicMs): Promise<void> {
   for (let leftMs = ration.workMs; ; await delay(ration.pauseMs, undefined, { ref: false })) {
     const beganMs = nowMs();

@@ -1,14 +1,18 @@
 /**
- * In a large cluster, a member asks only those that it has streams to, and hears from them how far behind the others are. Such a report
- * ages a list for as long as it may be true. This file keeps what was actually measured, which is what may cost a member its traffic.
+ * Stores the replication lags that other members have measured. In a large cluster, an agent measures only the members
+ * that it has streams to, and learns from those how far behind the rest are.
+ *
+ * `FreshnessMonitor` increases the reported age of endpoint lists for as long as such a report may still be true.
+ * Taking traffic away from a lagging member needs firmer evidence, so that decision uses only the actual measurements
+ * that are kept here.
  */
 import type { NodeId } from "@patina/base";
 
-/** One member's complaint may be about its own link. */
+/** A single report is not enough, because the reporter's own connection may be the problem. */
 const REPORTERS_MIN = 2;
 
 export class LagReports {
-  /** By reporter, the lag of each member that its latest answer has called late. */
+  /** For each reporter, the lag of every member that its latest response listed as late. */
   readonly #byReporter = new Map<NodeId, ReadonlyMap<NodeId, number>>();
 
   /** Replaces all that this member has reported before. */
@@ -17,12 +21,12 @@ export class LagReports {
     else this.#byReporter.set(reporter, lagsMs);
   }
 
-  /** Forgets the reports of members that cannot take them back. */
+  /** Drops the reports of members for which `isHeard` is false, because those members could not withdraw them. */
   keep(isHeard: (reporter: NodeId) => boolean): void {
     for (const reporter of this.#byReporter.keys()) if (!isHeard(reporter)) this.#byReporter.delete(reporter);
   }
 
-  /** Whether several members have measured a longer lag than this. */
+  /** Whether at least `REPORTERS_MIN` members have measured a lag above `lagMs` for the node. */
   exceeds(node: NodeId, lagMs: number): boolean {
     const reports = [...this.#byReporter.values()].filter((lagsMs) => (lagsMs.get(node) ?? -Infinity) > lagMs);
     return reports.length >= REPORTERS_MIN;

@@ -1,4 +1,9 @@
-/** What members say about leases that have lapsed, and whose lapse their disks do not take. See ops/guide/inside/hosts.md. */
+/**
+ * Tracks lapses: expired leases that an agent could not record in its database, for example because its disk is full. A
+ * registrar holds a lease at its agent, and its machines become unhealthy when the lease expires. An agent that cannot
+ * write the expiry reports it in its responses to the periodic lag measurement instead. `FreshnessMonitor` passes those
+ * reports to this class. See "Leases on an unwritable disk" in ops/guide/inside/hosts.md.
+ */
 import type { HeldVersions, NodeId, OriginId } from "@patina/base";
 import { type LapseReport, LAPSES_MAX, type ToldLapse } from "@patina/gossip";
 
@@ -8,22 +13,27 @@ interface Version {
 }
 
 interface Heard {
+  /** A bit mask of the expired leases, as in `LapseReport`. */
   readonly leases: number;
-  /** When the member last said so, at the earliest. */
+  /** A lower bound for the time of the member's last report. */
   readonly saidMs: number;
-  /** When it was last down. Its word stands meanwhile, since its agent may only be restarting. */
+  /**
+   * When the member was last down. Its report stays in effect while it is down, as its agent may only be restarting.
+   */
   readonly downMs?: number;
-  /** The member's latest version when it first took a lapse back. */
+  /**
+   * The member's latest version when it first withdrew a lapse. The withdrawal applies once that version has arrived.
+   */
   readonly endsWith?: Version;
 }
 
 export class Lapses {
-  /** What this member says. */
+  /** The report that this member sends about its own leases. */
   own: LapseReport = { leases: 0, isPartial: true };
-  /** The running members that this one asks. In a large cluster, it hears of the others through these. */
+  /** The running members that this member asks directly. In a large cluster, they forward the reports of the rest. */
   asked: ReadonlySet<NodeId> = new Set();
   readonly #heard = new Map<NodeId, Heard>();
-  /** Older words are neither passed on nor taken. */
+  /** Reports from before this time are neither forwarded nor accepted. */
   #oldestMs = -Infinity;
 
   /** The bits of the lapsed leases, for each other member that has any. */
@@ -31,7 +41,11 @@ export class Lapses {
     return new Map([...this.#heard].map(([node, { leases }]) => [node, leases]));
   }
 
-  /** A lapse ends only when this copy has what the member wrote before that. A mark may overtake the row of a failed service. */
+  /**
+   * Records a member's report about its own leases. A withdrawn lapse stays in effect until this replica has everything
+   * that the member wrote before the withdrawal. Otherwise, the withdrawal could overtake the row that marks a service
+   * as failed, and that service would get traffic.
+   */
   hear(
     node: NodeId,
     report: LapseReport,
@@ -42,15 +56,15 @@ export class Lapses {
     const leases = report.leases | (before?.leases ?? 0);
     if (leases === 0) return;
     const endsWith = before?.endsWith ?? latest;
-    if (before === undefined || leases === report.leases || report.isPartial)
-      this.#heard.set(node, { leases, saidMs: latest.atMs });
+    const withdrawsNothing = leases === report.leases || report.isPartial;
+    if (before === undefined || withdrawsNothing) this.#heard.set(node, { leases, saidMs: latest.atMs });
     else if ((held.get(endsWith.origin)?.head ?? 0) < endsWith.head)
       this.#heard.set(node, { ...before, leases, endsWith });
     else if (report.leases === 0) this.#heard.delete(node);
     else this.#heard.set(node, { leases: report.leases, saidMs: latest.atMs });
   }
 
-  /** What this member passes on to `asker`. */
+  /** The other members' reports that this member forwards to `asker`. */
   tell(asker: NodeId, nowMs: number): ToldLapse[] {
     return [...this.#heard]
       .filter(([node, { saidMs, endsWith }]) => node !== asker && saidMs >= this.#oldestMs && endsWith === undefined)
@@ -58,7 +72,10 @@ export class Lapses {
       .map(([node, { leases, saidMs }]) => ({ node, leases, ageMs: Math.ceil(nowMs - saidMs) }));
   }
 
-  /** Ages count from the question, so a word that goes round in a circle grows old. */
+  /**
+   * Records forwarded reports. Their ages count from the time of this member's request, so a report that members
+   * forward in a circle keeps ageing, and eventually expires.
+   */
   hearOfOthers(lapses: readonly ToldLapse[], askedMs: number): void {
     for (const { node, leases, ageMs } of lapses) {
       const saidMs = askedMs - ageMs;
@@ -67,7 +84,10 @@ export class Lapses {
     }
   }
 
-  /** Call it in each round. The lapse of a running member that this one does not ask ends when nobody has repeated it since `oldestMs`. */
+  /**
+   * Must be called in each round. Expires forwarded reports about running members if nobody has repeated them since
+   * `oldestMs`.
+   */
   keep(asked: ReadonlySet<NodeId>, isDown: (node: NodeId) => boolean, nowMs: number, oldestMs: number): void {
     [this.asked, this.#oldestMs] = [asked, oldestMs];
     for (const [node, heard] of this.#heard) {

@@ -1,13 +1,15 @@
 /**
- * Measures how current this copy is. Each second it asks some members for their latest version. Once that version is held here, the
- * copy has every write that the member had made when it was asked. So silence ages a copy just as a missing version does, and no
- * clock is compared with another.
+ * Measures replication lag, so that the agent can say how out of date its replica may be. Once a second (a round), it
+ * asks some members for their latest version, which is the number of their last transaction. When that version has
+ * arrived here, the replica provably has every write that the member had made when it was asked. A missing response
+ * therefore counts as lag just like a missing version, and no clocks need to be compared.
  *
- *   mark-want ──►   stamp, and the members whose answers are overdue here
- *   ◄── mark        the stamp, the sender's latest version, and how current the sender is with those members and its own late ones.
- *                   It also names heads that have just advanced, so that their writers are asked before their turn
+ *   mark-want ──►   the time of the request (`stamp`), and the members whose proofs are overdue here
+ *   ◄── mark        the same stamp and the responder's latest version; how current the responder is with those
+ *                   members and with the ones that it finds late; and who has just written, to be asked out of turn
  *
- * Decision 62 has the reasons.
+ * A member whose proof is overdue is late. `verdict.ts` decides from the late members whether the whole replica is
+ * stale. The reasons for this design are in ops/decisions/0062-measure-freshness-by-replication.md.
  */
 import { hlcToMs, type NodeId, type Now, type OriginId, originNode } from "@patina/base";
 import { encodeFrame, type Frame, type Mark, MARKS_MAX } from "@patina/gossip";
@@ -33,11 +35,14 @@ export interface MarksParts {
   readonly peers: PeerSelection;
 }
 
-/** In rounds: a member is late when its proof is overdue for this long, which is in the second round after the question. */
+/** A member is late once its proof is this many rounds overdue, so in the second round after the request. */
 const LATE_AFTER = 1.5;
-/** In rounds: how long another member's word counts that a third one is late. Every member is asked again within that time. */
+/** How long a peer's report about a third member stays valid. Every peer is asked again within that time. */
 const TOLD_FOR = 20;
-/** In a large cluster only a sample is asked. Each late one counts double, so that no sample hides an even split. */
+/**
+ * A large cluster asks only a sample of its members. Each late member in the sample counts double, so that an unlucky
+ * sample cannot hide a network partition into two halves.
+ */
 const SAMPLE_MARGIN = 2;
 
 export class Marks {
@@ -45,23 +50,27 @@ export class Marks {
   readonly returns = new Returns();
   readonly #parts: MarksParts;
   readonly #watermarks = new Map<NodeId, Watermark>();
-  /** Members without a stream to this one that others call late. */
+  /** Members that this agent has no stream to, and that peers have reported as late. */
   readonly #told = new Map<NodeId, { readonly currentAtMs: number; readonly untilMs: number }>();
   readonly #lagReports = new LagReports();
-  /** Others have asked about these members, or called them late. They are asked in the next round. */
+  /**
+   * Members to ask out of turn in the next round, for example because a peer asked about them or reported them late.
+   */
   readonly #doubted = new Set<NodeId>();
-  /** The members that count, and those of them that this one keeps streams to, as of the last round. */
+  /** The other members that count towards a majority, as of the last round. */
   #counted: readonly NodeId[] = [];
+  /** The counted members that are up, and to which this agent keeps a stream. */
   #askable: ReadonlySet<NodeId> = new Set();
-  /** A member that has proved nothing yet is taken to be current up to this time. */
+  /** For a member that has given no proof yet, the replica is assumed to be current up to this time. */
   #floorMs = 0;
+  /** When the last round ran. */
   #roundMs = 0;
   #copiedMs = -Infinity;
   #turn = 0;
-  /** `held.mark` at the last round and at the one before. */
+  /** `held.revision` at the last round and at the one before. */
   #heldMarks: readonly [number, number] = [Infinity, Infinity];
   freshness: Freshness = FRESH;
-  /** An overloaded host asks so many times less often, and waits as much longer. */
+  /** The factor by which an overloaded host lengthens both its rounds and its timeouts. */
   slowdown = 1;
 
   constructor(parts: MarksParts) {
@@ -72,20 +81,24 @@ export class Marks {
     return this.#parts.config.markEveryMs * this.slowdown;
   }
 
-  /** A copy from the disk is as old as its newest change. */
+  /** Schedules the first round. Until there are proofs, the replica counts as being as old as its newest change. */
   start({ monotonicMs, wallMs }: Now): Effect[] {
     const newestMs = hlcToMs(this.#parts.store.highWater());
     this.#floorMs = monotonicMs - (newestMs === 0 ? 0 : Math.max(0, wallMs - newestMs));
     this.#roundMs = monotonicMs;
     const { store, node: self } = this.#parts;
-    // Its first reconciliation asks for nothing, and so proves nothing.
+    // A replica that cannot write starts as stale, unless it is the only member. Its first comparison with a peer
+    // requests no changes, and so does not show that it has caught up.
     if (store.refusesWrites !== true || store.members.voters().every((node) => node === self)) return [this.#wake()];
     return [...this.#tell({ ...FRESH, staleSinceMs: this.#floorMs }), this.#wake()];
   }
 
+  /**
+   * Checks which announced versions have arrived, sends the next requests, and re-evaluates the replica's freshness.
+   */
   onRound({ monotonicMs: nowMs }: Now): Effect[] {
     const dueMs = this.#roundMs + this.#everyMs;
-    // A process that stood still has read nothing meanwhile, so its questions count from when they were due.
+    // A process that was paused has received nothing meanwhile, so its requests count from when they were due.
     const hasStoodStill = nowMs - dueMs >= LATE_AFTER * this.#everyMs;
     this.returns.update(this.#departed(), nowMs);
     this.#count();
@@ -100,12 +113,12 @@ export class Marks {
       if (hasStoodStill) this.#excuse(node, watermark, nowMs - dueMs, nowMs);
     }
     const open = this.#counted.filter((node) => this.#watermarks.get(node)?.openSinceMs !== undefined);
-    // One new silence may be the first sign of a cut, so all members are asked at once.
+    // A newly missing response may be the first sign of a network partition, so all members are asked at once.
     const isAlarmed = open.some((node) => this.#watermarks.get(node)?.firstAskedMs === this.#roundMs);
     const asked = new Set([...open, ...(isAlarmed || hasStoodStill ? this.#askable : this.#nextInTurn())]);
     for (const node of this.#counted) {
       const isDoubted = this.#askable.has(node) && this.#doubted.has(node);
-      // A member that is down gets no question, but owes a proof like any other.
+      // A member that is down cannot receive a request, but still becomes late like any other.
       if (isDoubted || !this.#parts.peers.up().has(node)) asked.add(node);
     }
     this.#doubted.clear();
@@ -121,12 +134,13 @@ export class Marks {
     return [...sent, ...news, this.#wake()];
   }
 
+  /** Responds to a peer's `mark-want`. */
   answer(from: NodeId, { stamp, nodes }: Extract<Frame, { kind: "mark-want" }>, now: Now): Effect[] {
     const { store, streams } = this.#parts;
     const { late, staleSinceMs, isStuck } = this.freshness;
     const isStale = staleSinceMs !== undefined;
     for (const node of nodes) if (this.#askable.has(node)) this.#doubted.add(node);
-    // A stale copy would call healthy members late.
+    // A stale replica does not report late members, because healthy members would look late to it.
     const others = new Set([...nodes, ...(isStale ? [] : late.keys())]);
     const marks: Mark[] = [{ origin: store.origin, head: this.#headOf(store.origin), ageMs: 0 }];
     for (const node of others) {
@@ -161,7 +175,7 @@ export class Marks {
     if (stamp > nowMs || sender === undefined) return [];
     [sender.isStale, sender.isStuck] = [isStale, isStuck];
     if (marks[0] !== undefined) this.lapses.hear(from, lapses, { ...marks[0], atMs: stamp }, this.#parts.store.held);
-    // A stamp has lost its fraction of a millisecond.
+    // The stamp was rounded down to whole milliseconds, so restore the exact time of the round.
     const askedMs = stamp === Math.floor(this.#roundMs) ? this.#roundMs : stamp;
     const lags = marks.flatMap(({ origin, ageMs, isLate }) => (isLate ? [[originNode(origin), ageMs] as const] : []));
     this.#lagReports.note(from, new Map(lags));
@@ -172,7 +186,9 @@ export class Marks {
       if (isLate === true) this.#hearOfLate(node, atMs, nowMs);
       const watermark = this.#watermarks.get(node);
       if (watermark?.openSinceMs === undefined) continue;
-      // Behind a wrong MTU, a stale member could prove the idle ones of its side, and so make its writers an exempt minority.
+      // Do not let a stale peer prove that this replica is current with a third member. With a wrong MTU, small frames
+      // still arrive while rows do not. The peer could then clear all idle members on its side, and the remaining
+      // writers would be too few for this replica to count as stale.
       if (isStale && node !== from && this.#headOf(origin) >= head) continue;
       watermark.announce({ origin, head, atMs }, node === from ? undefined : nowMs);
       watermark.advance(this.#parts.store.held, nowMs);
@@ -181,14 +197,15 @@ export class Marks {
       const node = originNode(origin);
       if (this.#askable.has(node) && this.#headOf(origin) < head) this.#watermarkOf(node).noteDue(askedMs, nowMs);
     }
-    // Only a round makes a member late. An answer may end that at once.
+    // Members become late only in a round, but a response can clear that immediately.
     const isAwaited = marks.some(({ origin }) => this.freshness.late.has(originNode(origin)));
     return isAwaited ? this.#judge(nowMs, true) : [];
   }
 
   /**
-   * Whether this copy has been current with a member at least once since that member joined or returned, or else up to `untilMs`.
-   * In a large cluster, a member that this one never asks counts as caught up, unless several others have measured that it is further behind.
+   * Whether this replica has caught up with a member at least once since that member joined or returned. With
+   * `untilMs`, it must have all the member's writes up to that time. In a large cluster, a member that this agent never
+   * asks counts as caught up, unless several peers have measured a greater lag for it.
    */
   hasCaughtUpWith(node: NodeId, untilMs = -Infinity): boolean {
     const { delivery } = this.#parts;
@@ -198,14 +215,15 @@ export class Marks {
     return isUnasked && !this.#lagReports.exceeds(node, this.#roundMs - untilMs);
   }
 
-  /** A merge holds no version until it has ended, so its pieces show the progress. */
+  /** Counts a received snapshot piece as progress, because a merge records no versions until it has finished. */
   noteCopied({ monotonicMs }: Now): void {
     this.#copiedMs = monotonicMs;
   }
 
   /**
-   * The wait for a running member goes on after this process has stood still, or a host that often does so would never report a stall.
-   * The wait for a dead one begins anew, since it would count as a stall until the others have answered.
+   * Adjusts a member's stall timer after this process was paused. For a running member, only the pause is subtracted,
+   * because a host that pauses often would otherwise never report a stall. For a dead member the timer restarts,
+   * because that member would otherwise count as stalled until the others have responded.
    */
   #excuse(node: NodeId, watermark: Watermark, pauseMs: number, nowMs: number): void {
     watermark.progressMs = this.#askable.has(node) ? Math.min(nowMs, watermark.progressMs + pauseMs) : nowMs;
@@ -215,6 +233,7 @@ export class Marks {
     return this.#parts.store.held.get(origin)?.head ?? 0;
   }
 
+  /** The members that have a departure record but have not been evicted. */
   #departed(): DepartedMember[] {
     const { store, peers } = this.#parts;
     const { late, staleSinceMs } = this.freshness;
@@ -287,12 +306,14 @@ export class Marks {
     return [{ kind: "event", event: { kind: "freshness", freshness, before } }];
   }
 
+  /** Describes a member that is late, or returns undefined if it is not. */
   #lateness(node: NodeId, watermark: Watermark, nowMs: number): LateMember | undefined {
     const lateAfterMs = LATE_AFTER * this.#everyMs;
     const isUnproven = this.#parts.store.refusesWrites === true && watermark.currentAtMs === undefined;
     if (!isUnproven && watermark.overdueMs(nowMs, this.#everyMs) < lateAfterMs) return undefined;
     const progressMs = Math.max(watermark.progressMs, this.#copiedMs);
-    // An offer takes a moment to fetch. A stale copy gets no such moment, or it would pass for current as soon as a cut heals.
+    // Allow a moment to fetch a version that a third member has. A replica that is already stale gets no such grace, or
+    // it would count as current the instant that a network partition heals.
     const fetchMs = this.freshness.staleSinceMs === undefined ? lateAfterMs - this.#everyMs : 0;
     return {
       node,
@@ -309,7 +330,11 @@ export class Marks {
     return this.#askable.has(node) && isUp(member) ? "asked" : "silent";
   }
 
-  /** A process that ends closes its streams at once. Behind a firewall that rejects, they fall silent long before a dial is refused. */
+  /**
+   * Decides whether a refused connection means that the member's process has exited. An exiting process closes its
+   * streams immediately, so the refusal comes before the member is late. Behind a firewall that rejects packets, the
+   * streams go silent long before a new connection is refused, and the process may still be running.
+   */
   #noteRefusal(node: NodeId, watermark: Watermark): void {
     const address = watermark.openSinceMs === undefined ? undefined : this.#memberOf(node)?.address;
     if (address === undefined || !this.#parts.streams.hasRefused(address)) watermark.hasEnded = undefined;

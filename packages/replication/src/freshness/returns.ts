@@ -1,7 +1,8 @@
 /**
- * Finds members that have provably run since their departure was recorded. Only the member itself takes that record back, and a network
- * partition can begin before it has done so. If the record still counted, two members of four would take themselves for two of three.
- * They would then call their copy current while the other two keep writing.
+ * Finds members that have provably run since their departure was recorded. A departure record stops a member from
+ * counting towards majorities. Only the member itself withdraws the record, and a network partition can begin before it
+ * has done so. If the record still counted, two members of four would believe that they are a majority of three, and
+ * would consider their replicas current while the other two keep writing.
  */
 import type { Hlc, NodeId } from "@patina/base";
 
@@ -11,12 +12,15 @@ export interface DepartedMember {
   readonly hlc: Hlc;
   /** The latest time at which it is known to have been running, by this agent's monotonic clock. */
   readonly ranAtMs: number | undefined;
-  /** It has said goodbye, or it is down while most of the cluster is reachable. Either makes the record true again. */
+  /**
+   * The member has left cleanly, or is down while most of the cluster is reachable. Its record is then correct again.
+   */
   readonly isGone: boolean;
 }
 
 interface Departure {
   readonly hlc: Hlc;
+  /** When this agent first saw the record. */
   readonly seenAtMs: number;
   readonly hasReturned: boolean;
 }
@@ -29,7 +33,7 @@ export class Returns {
     return [...this.#departures].flatMap(([node, { hasReturned }]) => (hasReturned ? node : []));
   }
 
-  /** Call it in each round, with the members that have a departure record. */
+  /** Must be called in each round of `FreshnessMonitor`, with the members that have a departure record. */
   update(departed: readonly DepartedMember[], nowMs: number): void {
     const next = new Map<NodeId, Departure>();
     for (const { node, hlc, ranAtMs = -Infinity, isGone } of departed) {

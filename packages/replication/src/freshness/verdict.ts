@@ -1,19 +1,29 @@
-/** Decides from the members that are late whether this whole copy is stale, or only the writes of a minority are. */
+/**
+ * Turns the replication lag that `FreshnessMonitor` measures for each member into a verdict on the whole replica. A
+ * member is late if some of its writes may be missing here. While only a minority is late, only their rows may be out
+ * of date. The whole replica is stale if half of the cluster is late, or if a third member has changes that this agent
+ * has failed to fetch.
+ */
 import type { NodeId } from "@patina/base";
 
-/** How current a copy is. Times are those of the monotonic clock. */
+/** How up to date a replica is. All times are on the monotonic clock. */
 export interface Freshness {
-  /** Set while the copy as a whole may lack changes: it has all that are older than this time. */
+  /** Set while the whole replica is stale. The replica has all changes from before this time. */
   readonly staleSinceMs: number | undefined;
-  /** Members whose writes may be missing here, each with the time up to which none is. */
+  /** The late members, each with the time up to which this replica has all its writes. */
   readonly late: ReadonlyMap<NodeId, number>;
-  /** Late members from which nothing has arrived for long. Dead ones count only while the copy is stale. */
+  /**
+   * Late members from which nothing has arrived for a long time. Dead members count only while the replica is stale.
+   */
   readonly stalled: readonly NodeId[];
-  /** Nothing arrives here for long, although most members run or have the missing changes. So the fault is probably here. */
+  /**
+   * Most members are running but stalled, or a third member has a stalled member's changes. The fault is then probably
+   * on this agent's side.
+   */
   readonly isStuck: boolean;
-  /** Members that say so of themselves. */
+  /** The other members that report being stuck. */
   readonly stuck: readonly NodeId[];
-  /** Some member is late here, or says that it is stale. */
+  /** Some member is late here, or reports that its own replica is stale. */
   readonly isUneven: boolean;
 }
 
@@ -30,19 +40,24 @@ export interface LateMember {
   readonly node: NodeId;
   readonly currentAtMs: number;
   /**
-   * `asked`: it runs, and was asked. `told`: it runs, and only others have streams to it. `silent`: it is dead or suspected.
-   * `ended`: it is not alive, and its process has ended or this agent has never heard of it.
+   * What is known about the member:
+   * - `asked`: it is running, and this agent asked it directly.
+   * - `told`: it is running, but this agent has no stream to it, and a peer reported it as late.
+   * - `silent`: it is dead or suspected.
+   * - `ended`: it is not alive, and either its process has exited or this agent has never heard from it.
    */
   readonly kind: "asked" | "told" | "silent" | "ended";
-  /** Another member holds its missing versions. */
+  /** A third member has the changes that are missing here. */
   readonly isOffered: boolean;
   readonly isStalled: boolean;
 }
 
 export interface MemberCounts {
-  /** The members that count, with this one. */
+  /** The number of members that count towards a majority, including this one. */
   readonly members: number;
-  /** For how many members each one that was asked stands. It is 1 if all have streams to each other. */
+  /**
+   * How many members each asked member represents. It is 1 unless the cluster is so large that only a sample is asked.
+   */
   readonly weight: number;
 }
 
@@ -50,9 +65,13 @@ export function verdictOf(
   all: readonly LateMember[],
   { members, weight }: MemberCounts,
 ): Omit<Freshness, "stuck" | "isUneven"> {
-  const weightOf = (late: readonly LateMember[]): number =>
-    late.reduce((sum, { kind }) => sum + (kind === "asked" ? weight : kind === "told" ? 0 : 1), 0);
-  // Half of a region that is silent may be writing behind a cut. A process that has ended is not.
+  const weightOfOne = ({ kind }: LateMember): number => {
+    if (kind === "told") return 0;
+    return kind === "asked" ? weight : 1;
+  };
+  const weightOf = (late: readonly LateMember[]): number => late.reduce((sum, member) => sum + weightOfOne(member), 0);
+  // Exactly half is enough, because that half may still be writing behind a network partition. This does not apply if
+  // one of its processes has exited.
   const excess = weightOf(all) * 2 - members;
   const isMajority = excess > 0 || (excess === 0 && all.every(({ kind }) => kind !== "ended"));
   const causes = isMajority ? all : all.filter(({ isOffered }) => isOffered);
@@ -67,13 +86,17 @@ export function verdictOf(
   };
 }
 
-/** Ages grow from the time that was last told. A copy that lags but advances tells a new one this often. */
+/**
+ * Listeners compute ages from the last published time. A lagging replica publishes a new time after this much progress.
+ */
 const RETOLD_AFTER_MS = 5000;
 
-/** Whether the difference is worth the work of all who follow the copy. */
+/** Whether freshness has changed enough to be worth notifying everything that depends on it. */
 export function isNews(before: Freshness, after: Freshness): boolean {
-  const hasMoved = (from: number | undefined, to: number | undefined): boolean =>
-    from === undefined || to === undefined ? from !== to : to < from || to - from > RETOLD_AFTER_MS;
+  const hasMoved = (from: number | undefined, to: number | undefined): boolean => {
+    if (from === undefined || to === undefined) return from !== to;
+    return to < from || to - from > RETOLD_AFTER_MS;
+  };
   return (
     hasMoved(before.staleSinceMs, after.staleSinceMs) ||
     before.late.size !== after.late.size ||

@@ -1,7 +1,12 @@
-/** For one other member: the time up to which this copy is known to have all its writes, and the proofs that are still missing. */
+/**
+ * Tracks the watermark for one other member: the time up to which this replica is known to have all that member's
+ * writes. `FreshnessMonitor` regularly asks the member for its latest version (transaction number), and passes the
+ * response in as an announcement. Once the announced version has been applied here, the announcement is proven, and the
+ * watermark advances to its time.
+ */
 import type { HeldVersions, OriginId } from "@patina/base";
 
-/** At `atMs` by this member's clock, or later, the other had written no version after `head`. */
+/** States that the member's database `origin` had written no version after `head` by `atMs`, on this agent's clock. */
 export interface Announced {
   readonly origin: OriginId;
   readonly head: number;
@@ -9,30 +14,36 @@ export interface Announced {
 }
 
 interface Awaited extends Announced {
-  /** When a third member said that it holds the version. Undefined for the writer's own word. */
+  /** When a third member reported that it holds the version. Undefined if the writer itself announced it. */
   readonly offeredMs: number | undefined;
 }
 
-/** Announcements that wait for their versions. A further one replaces the newest, which only makes the watermark move later. */
+/**
+ * How many announcements may wait for their versions. Another one replaces the newest, which only delays the watermark.
+ */
 const AWAITED_MAX = 16;
-/** The same announcement seems a few milliseconds younger on a faster way, which is no progress. */
+/**
+ * A smaller advance is not progress: the same announcement looks a few milliseconds newer if it takes a faster path.
+ */
 const PROGRESS_MIN_MS = 50;
 
 export class Watermark {
   /** The latest announcement whose version is held. */
   proven: Announced | undefined;
-  /** This copy has all the member's writes up to this time. Undefined until the first proof. */
+  /** The watermark itself. Undefined until the first announcement is proven. */
   currentAtMs: number | undefined;
-  /** Since when questions are open. Undefined once the last one is answered, and its version held. */
+  /**
+   * Since when a proof has been outstanding. Undefined once the last request is answered and its version has arrived.
+   */
   openSinceMs: number | undefined;
-  /** The first of those questions. */
+  /** When the first of the outstanding requests was sent. */
   firstAskedMs: number | undefined;
   /** When the watermark last moved, or a missing version arrived. */
   progressMs = -Infinity;
-  /** What the member has last said about its own copy. */
+  /** The flags that the member last reported about its own replica. See `Freshness`. */
   isStale = false;
   isStuck = false;
-  /** While its host refuses connections: whether that means that its process has ended. */
+  /** Whether the member's process has exited. It is set only while the member's host refuses connections. */
   hasEnded: boolean | undefined;
   /** Stands in for `currentAtMs` until the first proof. */
   readonly assumedMs: number;
@@ -55,14 +66,14 @@ export class Watermark {
     this.noteDue(dueMs, nowMs);
   }
 
-  /** A proof is needed from this time on, so the member is asked in each round until it has given one. */
+  /** Records that a proof is due from `dueMs` on. The member is then asked in every round until there is one. */
   noteDue(dueMs: number, nowMs: number): void {
     if (this.openSinceMs === undefined) [this.openSinceMs, this.progressMs] = [dueMs, nowMs];
   }
 
   announce(announced: Announced, offeredMs: number | undefined): void {
     if (announced.atMs <= (this.currentAtMs ?? -Infinity)) return;
-    // The first offer stays, since it shows how long this copy has failed to fetch what others have.
+    // Keep the time of the earlier offer, which shows how long this replica has failed to fetch what others have.
     const replaced = this.#awaited.length < AWAITED_MAX ? undefined : this.#awaited.pop();
     this.#awaited.push({ ...announced, offeredMs: replaced?.offeredMs ?? offeredMs });
   }
@@ -87,14 +98,14 @@ export class Watermark {
     return true;
   }
 
-  /** How long a proof has been due. Members are asked once in `everyMs`. */
+  /** How long a proof has been overdue, given that members are asked every `everyMs`. */
   overdueMs(nowMs: number, everyMs: number): number {
     if (this.openSinceMs === undefined) return 0;
     return nowMs - Math.max(this.openSinceMs, (this.currentAtMs ?? -Infinity) + everyMs);
   }
 }
 
-/** The version up to which none is missing. */
+/** The origin's highest version that is held together with all versions before it. */
 function heldUpTo(held: Pick<HeldVersions, "get">, origin: OriginId): number {
   const holding = held.get(origin);
   const firstGap = holding?.gaps.spans[0]?.[0];

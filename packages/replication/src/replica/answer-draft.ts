@@ -1,4 +1,8 @@
-/** The answer to one request for versions, while it is read from the rows in short steps. Nothing of it is sent before the last one. */
+/**
+ * Builds the response to a peer's request for missing versions (transactions). Old versions are rebuilt from the
+ * current rows, which can take a while. `RequestResponder` therefore reads a draft in short steps, so that the main
+ * thread stays responsive, and sends nothing until the last step is done.
+ */
 import { type Change, type EmptyVersions, must, type Range, Ranges } from "@patina/base";
 import { type Frame, type GossipConfig, type OriginRanges, packChanges } from "@patina/gossip";
 import type { StorePort } from "../ports.js";
@@ -7,15 +11,16 @@ export class AnswerDraft {
   readonly wants: readonly OriginRanges[];
   readonly #store: StorePort;
   readonly #config: GossipConfig;
+  /** The database's record of purged tombstones when the draft began. It is only compared by identity. */
   readonly #forgotten: unknown;
-  /** What is still to be read, with the next at the end. */
+  /** A stack of the versions that remain to be read. */
   readonly #unread: OriginRanges[] = [];
   readonly #frames: Frame[] = [];
   readonly #empties: EmptyVersions[] = [];
   #bytesLeft: number;
   #stepsLeft: number;
   #lacksVersions = false;
-  /** All changes are in their original form, and so do not depend on our rows. */
+  /** Whether all changes are exactly as they were committed, so that the response needs no list of dependencies. */
   #isExact = true;
 
   constructor(store: StorePort, config: GossipConfig, wants: readonly OriginRanges[], steps: number) {
@@ -32,12 +37,15 @@ export class AnswerDraft {
     this.#unread.reverse();
   }
 
-  /** A row that was read may have been deleted since, and its tombstone forgotten. It would then come back at the peer for good. */
+  /**
+   * Whether tombstones were purged since the draft began, so that it must be discarded. A row in the draft may have
+   * been deleted meanwhile, and without its tombstone it would permanently reappear at the peer.
+   */
   get isOutdated(): boolean {
     return this.#forgotten !== this.#store.deletions.forgotten();
   }
 
-  /** Reads for one step, and returns true if the answer is ready. Throws `store-failed`. */
+  /** Performs one step, and returns true if the response is ready. Throws `store-failed`. */
   readOn(): boolean {
     const lookups = { left: this.#config.repairLookupsMax };
     const mayRead = (): boolean => this.#bytesLeft > 0 && lookups.left > 0;
@@ -49,13 +57,18 @@ export class AnswerDraft {
         .subtract(empty)
         .subtract(Ranges.from(changes.map(({ version }): Range => [version, version])));
       if (rest.isEmpty) continue;
-      if (mayRead()) this.#lacksVersions = true; // They are not held here.
+      // The read did not stop at a limit, so this replica does not hold the remaining versions.
+      if (mayRead()) this.#lacksVersions = true;
       else this.#unread.push({ origin, versions: rest });
     }
     return --this.#stepsLeft === 0 || this.#bytesLeft <= 0 || this.#unread.length === 0;
   }
 
-  /** Heads only grow while the copy is whole, so the dependencies of this moment also cover the rows of earlier steps. */
+  /**
+   * Returns the frames of the response. Rebuilt changes are preceded by their dependencies: the versions that may have
+   * overwritten omitted rows. These only grow while the replica is complete, so the current ones also cover earlier
+   * steps.
+   */
   frames(): Frame[] {
     const before: Frame[] = this.#isExact ? [] : [{ kind: "repairing", dependencies: this.#store.dependencies() }];
     const after: Frame[] = this.#empties.length === 0 ? [] : [{ kind: "empty", empties: this.#empties }];

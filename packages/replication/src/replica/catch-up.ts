@@ -1,8 +1,10 @@
 /**
- * Detects when this member has caught up since its start. Holding the same versions as a peer is enough. In a busy
- * cluster two members never do, so it also counts when this member holds all versions that its peers held when they
- * first reported. Only peers count that had everything held here at the start. And all peers heard of must be caught up
- * with, because one of them may have just started itself.
+ * Detects when this member has caught up with a busy cluster after starting. In an idle cluster, it is enough to hold
+ * the same versions (transactions) as a peer, but under constant writes two members never do. This class therefore
+ * takes each peer's first report of its versions as a goal, and the member has caught up once it holds all the goals.
+ *
+ * A peer counts only if it has everything that this member had at startup. The goals of all such peers must be reached,
+ * because any one of them may have just started itself.
  */
 import type { Holdings, NodeId } from "@patina/base";
 import { canHelp } from "@patina/gossip";
@@ -16,7 +18,9 @@ export class CatchUp {
   /** The first report of each peer, until all its versions are held here. */
   readonly #goals = new Map<NodeId, Holdings>();
   #isDone = false;
-  /** A newcomer may need more than the first peers, so it is told again and again. */
+  /**
+   * An agent that is joining with an empty database may need more peers than the first, so it is notified repeatedly.
+   */
   readonly #joining: Waiting;
 
   constructor(store: StorePort, joining = JOINED) {
@@ -25,7 +29,10 @@ export class CatchUp {
     this.#atStart = store.holdings();
   }
 
-  /** A peer reports other versions than those held here. Returns true once, when this member has caught up. */
+  /**
+   * Handles a report of versions that differ from this member's. Returns true when this member has caught up, which
+   * happens only once unless it is still joining.
+   */
   onHoldings(peer: NodeId, whole: () => Holdings): boolean {
     if (this.#isDone && !this.#joining.isWaiting) return false;
     const theirs = whole();
@@ -34,7 +41,7 @@ export class CatchUp {
       this.#heard.add(peer);
       this.#goals.set(peer, theirs);
     }
-    // Each goal has all origins of the cluster.
+    // Free the memory, because each goal has an entry for every writer that the cluster has ever had.
     if (this.#isDone && !this.#joining.isWaiting) this.#goals.clear();
     return this.#isDone;
   }

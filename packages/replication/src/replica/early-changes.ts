@@ -1,6 +1,8 @@
 /**
- * Changes stamped ahead of this node's clock. They wait until they are due, so that one fast clock does not advance all
- * others. A clock that is far ahead raises an alarm.
+ * Delays received changes whose timestamps are ahead of this node's clock, until their time has come. Applying such a
+ * change would advance this node's hybrid logical clock, so one fast clock would drag all others along. The changes
+ * themselves stay in the inbox. This class tracks which writers (origins) are blocked, sets the timer, and raises an
+ * alarm if a clock is far ahead.
  */
 import { type Change, type Hlc, hlcFromMs, hlcToMs, type Now, type OriginId } from "@patina/base";
 import type { AgentConfig } from "../config.js";
@@ -12,7 +14,9 @@ const DUE_CHECK_MS = 5000;
 export class EarlyChanges {
   readonly #config: AgentConfig["gossip"];
   #isDueScheduled = false;
-  /** Origins whose next change is early. Their versions are not requested, since they could not be kept. */
+  /**
+   * The origins whose next change is early. No more of their changes are requested, because those could not be kept.
+   */
   #waiting: ReadonlySet<OriginId> = new Set();
   /** Origins whose clocks have raised the alarm. */
   #alarmed: ReadonlySet<OriginId> = new Set();
@@ -25,21 +29,21 @@ export class EarlyChanges {
     return this.#waiting.has(origin);
   }
 
-  /** Early changes are being checked now. */
+  /** Records that the timer has fired. */
   onDue(): void {
     this.#isDueScheduled = false;
   }
 
   /**
-   * The latest timestamp accepted now. Accepted timestamps count as much as the wall clock, so that a cluster continues
-   * from where it was after all wall clocks are set back.
+   * The latest timestamp that may be applied now. It is based on the wall clock or on the latest timestamp seen so far
+   * (`highWater`), whichever is later, so that replication continues even if all wall clocks are set back.
    */
   latestAccepted({ wallMs }: Now, highWater: Hlc): Hlc {
     const wall = hlcFromMs(wallMs);
     return (wall > highWater ? wall : highWater) + hlcFromMs(this.#config.aheadMaxMs);
   }
 
-  /** Takes the next change of each origin that waits, and schedules a check for when the first is due. */
+  /** Records the early change of each blocked origin, and schedules a check for when the first of them is due. */
   await(early: readonly Change[], now: Now): ReplicaEffect[] {
     this.#waiting = new Set(early.map(({ origin }) => origin));
     const { aheadMaxMs, aheadAlarmMs } = this.#config;

@@ -1,6 +1,10 @@
 /**
- * Decides which members have departed, and which to evict. A departed member counts in no majority. An evicted member's copy
- * also no longer delays forgetting deletions. Neither loses anything when it returns.
+ * Decides when to record that another member has gone away, which happens in two stages. First its departure is
+ * recorded, so that it no longer counts towards majorities. After `evictAfterMs` it is evicted, so that the cluster no
+ * longer keeps tombstones for it. A member that returns after either stage loses no data.
+ *
+ * `MemberWrites` calls `due` about once a second, and writes the resulting rows to the member table. See "Departure and
+ * eviction" in ops/guide/inside/hosts.md.
  */
 import { hlcToMs, type NodeId, type Now, originNode, type RowWrite, witnessedMsOf } from "@patina/base";
 import type { MemberState } from "@patina/membership";
@@ -9,38 +13,41 @@ import type { StorePort } from "../ports.js";
 
 /** What this member sees of the others. */
 export interface MembersSeen {
-  /** Live members, and when each was last heard of, on the clock of this process. */
+  /** The live members, each with the monotonic time at which it was last heard from. */
   readonly heardOf: ReadonlyMap<NodeId, number>;
   /** False for a node that another member still reaches. */
   readonly isGone: (node: NodeId) => boolean;
   /**
-   * True for a live member that is suspected, or whose streams have closed. Its departure is recorded without waiting for its
-   * death: hosts that are replaced faster than that would take the majority with them.
+   * True for a live member that is suspected, or whose streams have closed. Its departure is recorded without waiting
+   * for it to be declared dead. Otherwise, a cluster that replaces its hosts faster than that would lose its majority.
    */
   readonly isMissed: (node: NodeId) => boolean;
   readonly stateOf: (node: NodeId) => MemberState | undefined;
   /** Members that have run since their departure was recorded. They count in majorities again. */
   readonly returned?: readonly NodeId[];
-  /** This member's copy may lack changes, for example because half of the cluster is late. */
+  /** This member's replica may be missing changes, for example because it cannot reach half of the cluster. */
   readonly isStale?: boolean;
 }
 
-/** Rounds of anti-entropy in which a member can record a departure before the next one does. */
+/** How many anti-entropy rounds a member gets to record a departure, before the member with the next id may do so. */
 const ROUNDS_PER_TURN = 2;
 
 export class Eviction {
   readonly #store: StorePort;
   readonly #config: AgentConfig;
-  /** Enlisted nodes that are down, and since when, on the clock of this process. */
+  /** Since when each node in the member table has been down, on the monotonic clock. */
   readonly #goneSince = new Map<NodeId, number>();
-  /** The same for nodes that are down or missed. */
+  /** Like `#goneSince`, but also includes the live nodes for which `isMissed` is true. */
   readonly #absentSince = new Map<NodeId, number>();
   /**
-   * How long nodes had been down when the previous process ended. If all members restart every day, no process alone
-   * sees the whole outage.
+   * How long each node had been down when this agent last stopped. Without this, agents that restart every day would
+   * never see an outage last long enough for an eviction.
    */
   readonly #downAtLastStopMs: Map<NodeId, number>;
-  /** Nodes whose present absence was recorded. A node that only we cannot see takes the record back, and that must stand. */
+  /**
+   * The nodes whose current absence has been recorded. If only this member cannot reach a node, the node withdraws the
+   * record, and this member must not write it again.
+   */
   readonly #recorded = new Set<NodeId>();
   #begunMs: number | undefined;
 
@@ -50,15 +57,16 @@ export class Eviction {
     this.#downAtLastStopMs = new Map(downAtLastStopMs);
   }
 
-  /** How long an enlisted node has been down. Undefined if it is up or not enlisted. */
+  /** How long a node has been down. Undefined if it is up, or is not in the member table. */
   goneForMs(node: NodeId, { monotonicMs }: Now): number | undefined {
     const sinceMs = this.#goneSince.get(node);
     return sinceMs === undefined ? this.#downAtLastStopMs.get(node) : monotonicMs - sinceMs;
   }
 
   /**
-   * The departures and evictions to write now. The first member that is present writes them. In a small cluster the others
-   * record a departure in turn, because the first may be too new to have met that node.
+   * Returns the departures and evictions that this member should write now. Normally, the live member with the lowest
+   * id writes them. In a small cluster, the others take turns to record a departure after it, because that member may
+   * be too new to have met the departed node.
    */
   due(seen: MembersSeen, now: Now): RowWrite[] {
     const { members, origin } = this.#store;
@@ -67,38 +75,43 @@ export class Eviction {
     const { evictAfterMs, evictSettleMs, gossip } = this.#config;
     const voters = [...new Set([...members.voters(), ...returned])];
     const others = members.roster().filter((node) => node !== self);
-    // In a large cluster most members are heard of only by rumour, which outlasts a cut for a while.
+    // A large cluster knows of most members only through gossip, so they still look alive early in a network partition.
     const isSmall = voters.length <= gossip.directMembersMax;
     const isAbsent = (node: NodeId): boolean => !heardOf.has(node) || (isSmall && isMissed(node));
     this.#follow(new Set(others.filter((node) => !heardOf.has(node))), heardOf, now);
     this.#followAbsent(new Set(others.filter(isAbsent)), now);
     const settleMs = Math.min(evictAfterMs, evictSettleMs);
-    // A node that returned while this one was down may not have been heard of yet.
+    // Just after startup, this member may not yet have heard from a node that returned while it was down.
     const isSettled = now.monotonicMs - (this.#begunMs ??= now.monotonicMs) >= settleMs;
     const place = [...heardOf.keys()].filter((node) => node < self && !isAbsent(node)).length;
     return [...this.#absentSince].flatMap(([node, sinceMs]) => {
       const isOurTurn = now.monotonicMs - sinceMs >= place * ROUNDS_PER_TURN * gossip.syncIntervalMaxMs;
-      if (!(place === 0 || (isSmall && isOurTurn)) || (!heardOf.has(node) && !isGone(node))) return [];
-      // Behind a cut all members are lost at once, but detected one after the other. So only those heard since count.
+      const mayRecord = place === 0 || (isSmall && isOurTurn);
+      if (!mayRecord) return [];
+      const isReachedByPeer = !heardOf.has(node) && !isGone(node);
+      if (isReachedByPeer) return [];
+      // A network partition cuts off many members at once, but they are detected one by one. Only the members that were
+      // heard from after this node went missing therefore count towards the majority.
       const heard = voters.filter((it) => it === self || (heardOf.get(it) ?? -Infinity) > sinceMs);
       const areMost = heard.length > voters.length / 2;
       const [departure, state, goneMs] = [members.departure(node), stateOf(node), this.goneForMs(node, now)];
-      // The record is older than this process where hosts are replaced every day.
+      // Use the age of the departure record too. If hosts are replaced daily, it is older than any running process.
       const departedMs = departure === undefined ? 0 : witnessedMsOf(now) - hlcToMs(departure.hlc);
       const isOverdue = isSettled && goneMs !== undefined && Math.max(goneMs, departedMs) > evictAfterMs;
       if (place === 0 && areMost && isOverdue) return members.eviction(node) ?? [];
-      // Its streams may close before its farewell arrives.
+      // Correct the record of a node that stopped cleanly, if its streams closed before its leave message arrived.
       if (state === "left" && departure?.how === "dead") return members.departing(node, "left");
       if (departure !== undefined || this.#recorded.has(node)) return [];
       if (state === "left") return members.departing(node, "left");
-      // If a stream broke some time before a partition, the other half has been heard since. That majority no longer exists.
+      // If the node's stream broke shortly before a partition, the majority that was heard since may no longer exist.
       if (isSmall && isStale) return [];
-      const isDue = (isSmall && (state === "dead" || isMissed(node))) || (isSettled && (goneMs ?? -1) >= settleMs);
+      const isDueAtOnce = isSmall && (state === "dead" || isMissed(node));
+      const isDue = isDueAtOnce || (isSettled && (goneMs ?? -1) >= settleMs);
       return areMost && isDue ? members.departing(node, "dead") : [];
     });
   }
 
-  /** Call it after the rows of `due` were written. */
+  /** Must be called after the rows that `due` returned have been written. */
   noteWritten(): void {
     for (const node of this.#absentSince.keys())
       if (this.#store.members.departure(node) !== undefined) this.#recorded.add(node);

@@ -1,14 +1,19 @@
-/** Hears which deletions peers have forgotten, and decides which copy is outdated. */
+/**
+ * Detects that a replica has missed a deletion which a peer has forgotten, meaning that the peer has purged its
+ * tombstone. Such a replica is outdated: it may still have the deleted row, and only merging the peer's snapshot can
+ * remove it (see `merge.ts`). Peers announce what they have purged before each response, and this file collects those
+ * announcements.
+ */
 import { type Forgetting, gaplessHead, type Heads, type Hlc, type HoldingLookup, type NodeId } from "@patina/base";
 import type { Frame } from "@patina/gossip";
 import type { StorePort } from "../ports.js";
 
-/** Earlier releases do not say which versions are settled, and the first names no horizon. */
+/** Some fields are optional, because earlier releases send no `settled` versions, and the first sends no `horizon`. */
 export type Announced = Pick<Forgetting, "heads"> & Partial<Forgetting>;
 
 /**
- * A copy is outdated if it lacks a deletion that another copy has forgotten. No version can tell it of that deletion any
- * more, so it may have a deleted row.
+ * Whether a replica with these holdings lacks a version whose tombstones another replica has purged. Versions that the
+ * replica has itself recorded as purged do not count as lacking.
  */
 export function isOutdated(holdings: HoldingLookup, forgottenThere: Heads, forgottenElsewhere: Heads): boolean {
   for (const [origin, version] of forgottenElsewhere) {
@@ -17,7 +22,7 @@ export function isOutdated(holdings: HoldingLookup, forgottenThere: Heads, forgo
   return false;
 }
 
-/** What each peer has announced for the answer that it is sending. */
+/** What each peer has announced for the response that it is currently sending. */
 export class Announcements {
   readonly #store: StorePort;
   readonly #horizons = new Map<NodeId, Hlc>();
@@ -33,17 +38,20 @@ export class Announcements {
     if (frame.kind === "horizon") return void this.#horizons.set(from, frame.stamp);
     const { heads } = frame;
     const [horizon, before] = [this.#horizons.get(from), this.#announced.get(from)];
-    if (frame.kind === "settled") return void (before && this.#announced.set(from, { ...before, settled: heads }));
+    if (frame.kind === "settled") {
+      if (before !== undefined) this.#announced.set(from, { ...before, settled: heads });
+      return;
+    }
     this.#announced.set(from, horizon === undefined ? { heads } : { heads, horizon });
     if (isOutdated(this.#store.held, this.#store.deletions.forgotten(), heads)) this.#outdating.add(from);
   }
 
-  /** Whether the peer's present answer leaves out deletions that are missing here. Its versions must not count as held. */
+  /** Whether the peer's current response omits deletions that are missing here. If so, its changes must be ignored. */
   outdates(peer: NodeId): boolean {
     return this.#outdating.has(peer);
   }
 
-  /** Ends the peer's answer. */
+  /** Returns and clears the peer's announcement, at the end of its response. */
   take(peer: NodeId): Announced | undefined {
     const announced = this.#announced.get(peer);
     for (const each of [this.#horizons, this.#announced, this.#outdating]) each.delete(peer);

@@ -1,4 +1,8 @@
-/** Questions about the versions that a store holds. */
+/**
+ * Small queries about the versions (numbered transactions) that the database holds. A held version is not always
+ * applied: if its rows were rejected, it is in quarantine. The database may also have dependencies, which are versions
+ * that it needs because a peer omitted rows that those versions had overwritten.
+ */
 import {
   type Change,
   heldVersions,
@@ -12,7 +16,7 @@ import {
 } from "@patina/base";
 import type { StorePort } from "../ports.js";
 
-/** The held versions without those in quarantine, whose rows are missing. */
+/** The held versions, except those in quarantine. */
 export function appliedIn(store: StorePort): Holdings {
   const holdings = new Map<OriginId, Holding>();
   for (const [origin, holding] of store.holdings()) {
@@ -27,7 +31,7 @@ export function isApplied(store: StorePort, { origin, version }: Change): boolea
   return holds(store.held.get(origin), version) && !store.quarantinedIn(origin).has(version);
 }
 
-/** Per origin with a missing dependency, the version up to which all are needed. */
+/** Lists each origin (writer) that has a missing dependency, with the latest version that is needed. */
 export function missingDependencies(store: StorePort): (readonly [OriginId, number])[] {
   if (store.isComplete) return [];
   return [...store.dependencies()].filter(([origin, head]) => !holdsUpTo(store.held.get(origin) ?? NO_HOLDING, head));

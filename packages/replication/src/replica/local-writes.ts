@@ -1,6 +1,7 @@
 /**
- * Commits writes of this node's clients, and rows that the agent writes by itself. After a restart, writes may have to
- * wait.
+ * Commits this node's writes, and hands the resulting changes to `Spread`, which pushes them to the other members.
+ * Writes come from clients, or from the agent itself when it updates the member table. After a restart, they are
+ * deferred until `StaleDiskCheck` has made sure that the database cannot reuse a transaction number.
  */
 import { asAppError, type NodeId, type Now, type RowWrite, witnessedMsOf } from "@patina/base";
 import type { StorePort } from "../ports.js";
@@ -29,8 +30,8 @@ export class LocalWrites {
   }
 
   /**
-   * Writes a row of the agent itself. No client waits for the outcome; if it fails, the agent writes it again when
-   * needed.
+   * Writes a row on the agent's own behalf. No client waits for the result, and the agent tries again if it still needs
+   * to.
    */
   writeOwn(row: RowWrite | undefined, now: Now): ReplicaEffect[] {
     if (row === undefined || !this.#diskCheck.mayWrite) return [];
@@ -39,8 +40,8 @@ export class LocalWrites {
   }
 
   /**
-   * Enlists this node and commits waiting writes, one group at a time, once this database is known to be the latest of
-   * its node. `members` are all others that may hold versions of it.
+   * Once the disk check allows writes, adds this node to the member table and commits the deferred writes, one group
+   * per call. `members` are the peers that have to confirm the database.
    */
   release(members: readonly NodeId[], now: Now): ReplicaEffect[] {
     const wasOpen = this.#diskCheck.mayWrite;

@@ -1,11 +1,13 @@
 /**
- * Decides when to stop waiting for versions whose writer is gone.
+ * Decides when to stop waiting for versions (transactions) whose writer is permanently gone, and which peers to merge
+ * first. `MergePlanner` runs the merges.
  *
- * A peer that reads versions back from its rows leaves out rows that later versions have overwritten, so our rows depend on
- * those later versions (decision 5). If they never arrive, the rows that were left out survive only in other copies. So this
- * member first merges a complete peer that holds all our versions, or else every enlisted member.
+ * A peer that rebuilds old versions from its current rows omits rows that later versions have overwritten. The receiver
+ * then depends on those later versions, and is incomplete until they arrive (design decision 5). If they never do, the
+ * omitted rows survive only in other replicas. Before it gives up, this member therefore merges all rows of one
+ * complete peer that holds all its versions, or else those of every member.
  *
- * The lost versions do not count as held afterwards. If their writer returns after all, they arrive like any others.
+ * The lost versions do not count as held afterwards, so they are replicated as usual if their writer returns after all.
  */
 import {
   coversHeads,
@@ -32,22 +34,28 @@ import type { Merged } from "./merge.js";
 
 interface Repair {
   readonly lost: Heads;
-  /** Our versions when the loss was noticed. Undefined once further ones may lack rows, until the next peer is chosen. */
+  /**
+   * The versions that a complete peer must hold. It is cleared when more rebuilt versions are applied here, and set
+   * again when the next peer is chosen.
+   */
   held: Holdings | undefined;
   readonly merged: Set<NodeId>;
   /** No peer is read before this time. */
   nextMs: number;
   /** From this time on, peers are read although they may be incomplete. */
   readonly anyPeerMs: number;
-  /** Number of peers chosen so far, so that a silent one is not chosen for ever. */
+  /**
+   * How many peers have been chosen so far. It rotates the choice, so that an unresponsive peer is not chosen for ever.
+   */
   turns: number;
+  /** Set once enough has been merged: either `one` complete peer, or `all` members. */
   from: "one" | "all" | undefined;
 }
 
 export class LostWriterRepair {
   readonly #store: StorePort;
   readonly #config: AgentConfig;
-  /** Peers whose last `sum` had a digest, so that they lack no dependency. */
+  /** The peers whose last `sum` frame had a digest, which shows that they are complete. */
   readonly #comparable = new Set<NodeId>();
   /** By origin, the latest dependency that the origin's own node could not supply. */
   readonly #unsupplied = new Map<OriginId, number>();
@@ -60,24 +68,27 @@ export class LostWriterRepair {
 
   noteComparable(peer: NodeId, isComparable: boolean): void {
     if (!isComparable) return void this.#comparable.delete(peer);
-    if (!this.#comparable.has(peer)) this.#repair?.merged.delete(peer); // It has become complete since.
+    // A peer that has just become complete is worth merging again.
+    if (!this.#comparable.has(peer)) this.#repair?.merged.delete(peer);
     this.#comparable.add(peer);
   }
 
-  /** Versions are not lost while a peer can send them. */
+  /** Postpones the repair if a peer's report shows that it can still send some of the missing versions. */
   noteOffer(theirs: Holdings, now: Now): void {
     const repair = this.#repair;
     if (repair === undefined) return;
-    // An earlier release marks a loss with a version that never arrives, however many others do.
+    // Release 0.1.0 records a loss as a dependency on `VERSION_MAX`, which no peer can ever supply.
     if ([...this.#lost()].some(([origin, head]) => head !== VERSION_MAX && this.#isOffered(origin, theirs))) {
       repair.nextMs = Math.max(repair.nextMs, now.monotonicMs + this.#config.lostAfterMs);
     }
   }
 
   /**
-   * Notes what a peer holds. If it cannot supply versions of its own node, it is running another database, so waiting for them
-   * is pointless even if that origin is enlisted here. For example, an interrupted merge may have brought the enlistment of a clone that
-   * was then lost. No other member has that row, so the original never learns that it has to enlist again.
+   * Checks whether a peer can supply the missing versions that its own node wrote. If not, it is running a different
+   * database, so waiting is pointless even if the member table still lists that origin.
+   *
+   * For example, an interrupted merge may have brought the member row of a clone that was then lost. No other member
+   * has that row, so the original never learns that it has to replace it.
    */
   noteWriter(peer: NodeId, theirs: HoldingLookup): void {
     if (this.#store.isComplete) return this.#unsupplied.clear();
@@ -92,7 +103,9 @@ export class LostWriterRepair {
     return holds(theirs.get(origin), gaplessHead(this.#store.held.get(origin)) + 1);
   }
 
-  /** Versions were applied that a peer had read back from its rows. They may lack rows as well, so a complete peer has to hold them. */
+  /**
+   * Records that more rebuilt versions were applied. They may omit rows too, so the merged peer must hold them as well.
+   */
   noteReadBack(): void {
     const repair = this.#repair;
     if (repair === undefined) return;
@@ -100,7 +113,10 @@ export class LostWriterRepair {
     if (repair.from === "one") repair.from = undefined;
   }
 
-  /** The peer to merge now, if any. Members take turns, so that later ones find an earlier one complete. */
+  /**
+   * Returns the peer to merge now, if any. If no peer is complete, members start at staggered times, so that the later
+   * ones can merge a member that has already finished.
+   */
   nextPeer(peers: readonly NodeId[], { monotonicMs }: Now): NodeId | undefined {
     const lost = this.#lost();
     if (lost.size === 0) return (this.#repair = undefined);
@@ -120,11 +136,11 @@ export class LostWriterRepair {
       };
     }
     const repair = this.#repair;
-    // Versions of an enlisted writer can still arrive, and may bring news of the others.
+    // Wait while other missing versions can still arrive, because they may bring news of the lost writers.
     if (monotonicMs < repair.nextMs || missingDependencies(this.#store).length > lost.size) return undefined;
     const left = peers.filter((peer) => !repair.merged.has(peer)).sort();
     const roster = this.#store.members.roster();
-    // No member of a large cluster has streams to all others.
+    // No member of a large cluster has streams to all others, so merging √N of the N members has to be enough.
     const isEnough = roster.length > gossip.directMembersMax && repair.merged.size >= Math.sqrt(roster.length);
     if (isEnough || (left.length === 0 && roster.every((node) => node === self || repair.merged.has(node))))
       repair.from = "all";
@@ -138,26 +154,25 @@ export class LostWriterRepair {
   onMerged({ peer, first: { holdings, dependencies }, unjoined }: Merged, now: Now): void {
     const repair = this.#repair;
     if (repair === undefined) return;
-    // Rows that could not be merged yet must arrive as versions first.
+    // If the merge had to skip rows of a lost writer, wait for those versions to arrive through normal replication.
     const mine = this.#store.holdings();
-    if (
-      [...unjoined].some(
-        ([origin, versions]) =>
-          repair.lost.has(origin) && !versions.subtract(heldVersions(mine.get(origin) ?? NO_HOLDING)).isEmpty,
-      )
-    ) {
+    const hasSkippedLostRows = [...unjoined].some(
+      ([origin, versions]) =>
+        repair.lost.has(origin) && !versions.subtract(heldVersions(mine.get(origin) ?? NO_HOLDING)).isEmpty,
+    );
+    if (hasSkippedLostRows) {
       repair.nextMs = now.monotonicMs + this.#config.lostWriterRepairEveryMs;
       return;
     }
     repair.merged.add(peer);
-    // A peer reports versions in quarantine as missing.
+    // A snapshot reports quarantined versions as missing, so do not hold those that are quarantined here against it.
     const isComplete = [...dependencies].every(([origin, head]) =>
       holdsUpTo(holdAlso(holdings.get(origin) ?? NO_HOLDING, this.#store.quarantinedIn(origin)), head),
     );
     if (isComplete && !canHelp(repair.held ?? appliedIn(this.#store), holdings)) repair.from = "one";
   }
 
-  /** The origins to give up, once enough peers are merged. */
+  /** Ends the repair once enough peers have been merged, and returns the origins to stop waiting for. */
   takeResult(): { readonly origins: OriginId[]; readonly from: "one" | "all" } | undefined {
     if (this.#repair?.from === undefined) return undefined;
     const { lost, from } = this.#repair;
@@ -166,10 +181,12 @@ export class LostWriterRepair {
     return origins.length === 0 ? undefined : { origins, from };
   }
 
-  /** The missing dependencies on databases that the cluster does not wait for. */
+  /**
+   * The missing dependencies that count as lost, because their origin has left the member table or cannot supply them.
+   */
   #lost(): Heads {
     const { members } = this.#store;
-    // A member that has just joined knows only itself until it hears of the others.
+    // A member that has just joined lists only itself in its member table, so every other writer would look lost.
     if (this.#store.isComplete || members.roster().length + members.evicted().length <= 1) return new Map();
     const copies = new Set(members.copies());
     const isAwaited = (origin: OriginId, head: number): boolean =>

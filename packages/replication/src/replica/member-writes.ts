@@ -1,6 +1,7 @@
 /**
- * Rows of the members' table that the agent writes by itself: the return of this node, and departures and evictions
- * of others.
+ * Keeps the replicated member table up to date, once per anti-entropy round. If other members have recorded this node
+ * as departed or evicted, it withdraws the departure or enlists (adds itself to the table) again. It also writes the
+ * departures and evictions of other members that `Eviction` finds due.
  */
 import { type NodeId, type Now, originNode } from "@patina/base";
 import type { StorePort } from "../ports.js";
@@ -35,7 +36,7 @@ export class MemberWrites {
     const { members, origin } = this.#store;
     const self = originNode(origin);
     return [
-      // Earlier releases never accept an evicted id again.
+      // Take a new origin id, because agents of earlier releases never accept an evicted id again.
       ...(members.isSelfEvicted ? this.#diskCheck.renew("evicted", now) : []),
       ...this.#enlistAgain(self, now),
       ...this.#writes.writeOwn(members.departure(self) && members.departing(self, undefined), now),
@@ -43,8 +44,9 @@ export class MemberWrites {
   }
 
   /**
-   * An enlistment can also lose to the row of this node's previous database, if the clock was behind. That is repaired only
-   * once, or two processes with one node id would overwrite the row in turn for ever.
+   * Writes this node's member row again if it is not in effect. Besides an eviction, the cause can be a slow clock,
+   * which made the row lose against that of the node's previous database. That case is repaired only once, because two
+   * processes with the same node id would otherwise overwrite each other's row for ever.
    */
   #enlistAgain(self: NodeId, now: Now): ReplicaEffect[] {
     const { members, origin } = this.#store;

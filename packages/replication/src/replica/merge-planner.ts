@@ -1,4 +1,8 @@
-/** Decides when this member merges all rows of a peer, and of which. `merge.ts` names the reasons. */
+/**
+ * Decides when this member merges a snapshot of all of a peer's rows, and from which peer. Members normally exchange
+ * individual transactions (versions). A merge is the fallback when this member is far behind, depends on versions whose
+ * writer is lost, or has different rows from a peer with the same versions. `merge.ts` carries out the merge.
+ */
 import { type Holdings, type NodeId, type Now, versionsBeyond } from "@patina/base";
 import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
@@ -12,16 +16,19 @@ export class MergePlanner {
   readonly #config: AgentConfig;
   readonly #merge: Merge;
   readonly #repair: LostWriterRepair;
-  /** Peers with other rows, in the order in which they are merged. */
+  /** The peers whose rows differ from this replica's, in the order in which they will be merged. */
   readonly #differing = new Set<NodeId>();
-  /** Merges with differing peers that have brought nothing since the last agreement. */
+  /** How many merges with differing peers in a row have brought no new rows. Each doubles the pause before the next. */
   #fruitless = 0;
   #pausedUntilMs = -Infinity;
   /** A merge has ended, and the versions written meanwhile are still being fetched. */
   #isCatchingUp = false;
-  /** This copy has rows that its versions do not explain. A busy cluster compares digests too rarely to notice. */
+  /**
+   * This replica has rows that peers cannot get by requesting versions, so it must ask them to merge it. A busy cluster
+   * compares digests too rarely to notice the difference by itself.
+   */
   #hasNews = false;
-  /** An earlier process found a fork, and may have ended before the members had merged. */
+  /** A fork (see `noteFork`) was found before the last restart, and the members may not have finished merging. */
   #hasOpenFork: boolean;
   /** The peer of the last comparison had the same rows. */
   #hasAgreed = false;
@@ -36,12 +43,18 @@ export class MergePlanner {
     this.offers = new Offers(store);
   }
 
-  /** No single versions are requested meanwhile: nearly all of them come with the rows. */
+  /**
+   * Whether a merge is copying missing data. No versions are requested meanwhile, as the snapshot has nearly all of
+   * them.
+   */
   get isCopying(): boolean {
     return this.#merge.reason !== undefined && this.#merge.reason !== "differing";
   }
 
-  /** A peer reports what it holds, at least where it differs from this copy. */
+  /**
+   * Handles a peer's report of its versions, and starts a merge if this replica is far behind. The report may omit
+   * writers for which both hold the same.
+   */
   onHoldings(peer: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
     this.#repair.noteWriter(peer, theirs);
     this.#repair.noteOffer(theirs, now);
@@ -63,24 +76,26 @@ export class MergePlanner {
     this.#repair.noteComparable(peer, isComparable);
   }
 
-  /** A peer holds exactly the same versions as this copy. */
+  /** Records that a peer holds exactly the same versions as this replica. */
   noteEqualHoldings(peer: NodeId): void {
     this.#repair.noteWriter(peer, this.#store.held);
   }
 
-  /** The result of comparing digests at equal versions. */
+  /** Records whether a peer with the same versions also has the same digest of its rows. */
   noteCompared(peer: NodeId, isEqual: boolean): void {
     this.#hasAgreed = isEqual;
     if (!isEqual) return void this.#differing.add(peer);
     if (this.#differing.delete(peer)) this.#fruitless = 0;
   }
 
-  /** A peer asks to be merged. Every member that gains rows asks again, so one waiting peer is enough. */
+  /**
+   * Handles a peer's request to be merged. One queued peer is enough, because every member that gains rows asks again.
+   */
   onDiffers(peer: NodeId): void {
     if (this.#differing.size === 0) this.#differing.add(peer);
   }
 
-  /** This copy and the peer have other content under the same version numbers. */
+  /** Records a fork: this replica and the peer have different content under the same version numbers. */
   noteFork(peer: NodeId): void {
     this.#differing.add(peer);
     this.#hasNews = true;
@@ -106,7 +121,7 @@ export class MergePlanner {
   /** Throws `store-failed`. */
   onMerged(merged: Merged, now: Now): ReplicaEffect[] {
     this.#isCatchingUp = true;
-    // Peers take no rows of held versions from a copy that is outdated, so they are asked again.
+    // While this replica was missing purged deletions, peers ignored its forked rows, so ask them to merge again.
     if (merged.reason !== "differing" && this.#store.lineage.forks.size > 0) this.noteFork(merged.peer);
     if (merged.reason === "lost-writer") {
       this.#repair.onMerged(merged, now);
@@ -122,7 +137,10 @@ export class MergePlanner {
     return [];
   }
 
-  /** Once a peer has the rows of both histories, a row that it lacks later was deleted. */
+  /**
+   * Resumes an unfinished fork, or clears the record of forks once a peer has the rows of both histories. From then on,
+   * a row that the peer lacks must have been deleted.
+   */
   #keepForks([peer]: readonly NodeId[]): void {
     const { lineage } = this.#store;
     if (this.#hasOpenFork && peer !== undefined) this.noteFork(peer);
@@ -141,7 +159,7 @@ export class MergePlanner {
     return this.#merge.begin(peer, "differing", now);
   }
 
-  /** See `LostWriterRepair.noteReadBack`. */
+  /** See `LostWriterRepair.noteRebuiltChanges`. */
   noteReadBack(): void {
     this.#repair.noteReadBack();
   }

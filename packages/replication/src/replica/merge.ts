@@ -1,15 +1,17 @@
 /**
- * Merges all rows of a peer into this copy, whenever single versions cannot make the two equal (decision 7):
+ * Reads a snapshot of all of a peer's rows, piece by piece, and merges it into this replica. This is needed when
+ * exchanging individual transactions (versions) cannot make two replicas equal (design decision 7). There are four
+ * reasons:
  *
- *   behind        very many versions are missing, so the rows are smaller than their history
- *   outdated      the peer has forgotten a deletion that is missing here
- *   lost-writer   our rows depend on versions that no longer arrive (`lost-writer-repair.ts`)
- *   differing     both hold the same versions, and have different rows
+ *   behind        so many versions are missing that the current rows are smaller than their history
+ *   outdated      this replica missed a deletion, and the peer has forgotten it (purged its tombstone)
+ *   lost-writer   this replica depends on versions that will never arrive (`lost-writer-repair.ts`)
+ *   differing     both hold the same versions, but have different rows
  *
- *   read the rows, piece by piece ──► outdated? remove rows that the peer has deleted ──► hold the peer's versions
+ *   read all pieces ──► if outdated, remove the rows that the peer deleted (the sweep) ──► record the peer's versions
  *
- * Only an outdated copy loses rows, and only after the last piece. Versions count as held last, so a merge that is
- * interrupted anywhere is simply needed again.
+ * Only an outdated replica removes rows, and only after the last piece. The peer's versions are recorded as held last,
+ * so a merge that is interrupted at any point is simply found to be necessary again.
  */
 import {
   type Change,
@@ -34,8 +36,9 @@ import { event, type ReplicaEffect } from "./replica-effect.js";
 
 type Versions = ReadonlyMap<OriginId, Ranges>;
 
-/** What the pieces so far have brought. Catching up continues from here after an interruption, with any peer. */
+/** The state of a merge so far. A `behind` or `outdated` merge resumes from it after an interruption, with any peer. */
 interface Progress {
+  /** The cursor from which to request the next piece. */
   after: Uint8Array;
   /** The sender's state when the first piece was read. */
   readonly first: Pick<SnapshotPiece, "holdings" | "dependencies">;
@@ -43,15 +46,21 @@ interface Progress {
   held: Versions;
   /** The holdings of the last piece that had any. */
   senderHoldings: Holdings;
-  /** Versions with rows that were stamped too far ahead, or that a table refused. They arrive again one by one. */
+  /**
+   * The versions with skipped rows, whose timestamp was too far ahead or which a table rejected. They arrive later
+   * through normal replication.
+   */
   readonly unjoined: Map<OriginId, Ranges>;
+  /** What the sender has announced about its purged tombstones. */
   announced: Announced | undefined;
+  /** Whether the merge has brought rows that were missing although their versions were held. */
   hasRecovered: boolean;
   removed: number;
-  /** Set after the last piece, if this copy is outdated. */
+  /** The peer's record of purged tombstones. It is set after the last piece if this replica is outdated. */
   forgetting: Forgetting | undefined;
 }
 
+/** The transfer from one peer that is currently under way. */
 interface Reading {
   readonly peer: NodeId;
   readonly reason: MergeReason;
@@ -71,10 +80,13 @@ export interface MergeStep {
   readonly merged?: Merged;
 }
 
-/** A piece may name every origin four times. That takes this long at 4 Mbit/s. */
+/** Extra timeout for large pieces. A piece may list every origin four times, which takes this long at 4 Mbit/s. */
 const WAIT_PER_1000_ORIGINS_MS = 200;
 
-/** Only the other reasons suggest that rows of held versions are missing here. */
+/**
+ * A catch-up merge skips the rows of versions that are already held. Only the other reasons suggest that some are
+ * missing.
+ */
 const isCatchUp = (reason: MergeReason): boolean => reason === "behind" || reason === "outdated";
 
 export class Merge {
@@ -97,7 +109,10 @@ export class Merge {
     return this.#reading?.reason;
   }
 
-  /** Remote changes wait meanwhile: another outdated copy could send a deleted row that the sweep has passed. */
+  /**
+   * Whether deleted rows are being removed. Remote changes must wait meanwhile, because another outdated replica could
+   * send a deleted row again after the sweep has passed it.
+   */
   get isSweeping(): boolean {
     return this.#progress?.forgetting !== undefined;
   }
@@ -114,7 +129,7 @@ export class Merge {
     return [event({ kind: "merge", state: "begun", peer, reason, removed: 0 }), this.#want(this.#reading, now)];
   }
 
-  /** This copy has caught up in another way, so an interrupted merge will not continue. */
+  /** Discards the progress of an interrupted merge, because this replica has caught up in another way. */
   dropInterrupted(): void {
     if (this.#reading === undefined && this.#progress !== undefined) this.#reset();
   }
@@ -123,7 +138,7 @@ export class Merge {
     if (this.#reading?.peer === peer && !this.isSweeping) this.#reading = undefined;
   }
 
-  /** Requests an overdue piece again, or gives its peer up. Also resumes a sweep that found the store busy. */
+  /** Requests an overdue piece again, or gives up on the peer. Also resumes a sweep that found the database busy. */
   onRoundDue(now: Now): ReplicaEffect[] {
     const reading = this.#reading;
     if (reading === undefined || reading.untilMs > now.monotonicMs) return [];
@@ -142,7 +157,7 @@ export class Merge {
     if (isSequel && piece.previous !== reading.previous) return { effects: [] };
     const announced = isSequel ? this.#progress?.announced : announcedNow;
     reading.retries = 0;
-    reading.previous = 0; // If this piece fails, the next one has to say everything again.
+    reading.previous = 0; // If this piece fails, the next one must repeat the sender's full state.
     if (this.#progress !== undefined && !isSequel && hasForgottenMore(announced, this.#progress.announced)) {
       this.#reset();
       return { effects: [this.#want(reading, now)] };
@@ -164,7 +179,11 @@ export class Merge {
     return this.isSweeping ? { effects: [...effects, SWEEP_NEXT] } : this.#finish(reading, progress, effects);
   }
 
-  /** Removes the next rows that the peer has deleted. Throws `store-failed`. */
+  /**
+   * Removes the next batch of rows that the peer has deleted. A row counts as deleted if the snapshot lacks it although
+   * the peer held its version in full (`settled`). Rows written after a fork are kept, because the peer may never have
+   * had them. Throws `store-failed`.
+   */
   sweep({ monotonicMs }: Now): MergeStep {
     const [reading, progress] = [this.#reading, this.#progress];
     if (reading === undefined || progress?.forgetting === undefined) return { effects: [] };
@@ -194,7 +213,7 @@ export class Merge {
       now,
     );
     if (isCatchUp(reason)) return effects;
-    // An outdated peer may still have rows that were deleted here.
+    // An outdated peer may still have rows that were deleted here, so skip its rows of versions that are settled here.
     const isSuspect = isOutdated(
       progress.senderHoldings,
       progress.announced?.heads ?? new Map(),
@@ -223,12 +242,12 @@ export class Merge {
     return [...conflicts.map(event), ...(rows.length > 0 ? [event({ kind: "changed", source: "remote", rows })] : [])];
   }
 
-  /** The peer's forgotten deletions, if this copy has missed one. */
+  /** Returns the peer's record of purged tombstones, if this replica has missed one of those deletions. */
   #missedIn({ announced, held }: Progress): Forgetting | undefined {
     if (announced === undefined) return undefined;
     const store = this.#store;
     const last = new Map([...held].map(([origin, { spans }]) => [origin, spans.at(-1)?.[1] ?? 0]));
-    // Earlier releases go on forgetting while they are read.
+    // Earlier releases, which send no `settled`, keep purging during a snapshot. Count only what all pieces covered.
     const heads = new Map(
       [...announced.heads].map(([origin, version]) => [
         origin,
@@ -285,7 +304,10 @@ function progressAt({ holdings, dependencies }: SnapshotPiece): Progress {
   };
 }
 
-/** Earlier pieces may then have rows whose tombstones no later piece brings. */
+/**
+ * Whether the sender has purged more tombstones since the earlier pieces. The merge must then restart, because those
+ * pieces may contain rows that have since been deleted, and no later piece would bring their tombstones.
+ */
 function hasForgottenMore(now: Announced | undefined, before: Announced | undefined): boolean {
   if (now === undefined) return false;
   return before === undefined || !coversHeads(before.settled ?? new Map(), now.settled ?? new Map());

@@ -1,10 +1,16 @@
-/** Notices that a version which peers keep offering does not arrive, whatever the cause. */
+/**
+ * Detects replication that makes no progress, whatever the cause. A peer offers a version (a transaction) by reporting
+ * that it holds it. For each writer (origin), this class tracks the first offered version that is missing here, and
+ * reports it as overdue if peers have kept offering it for a minute.
+ */
 import { holds, type Now, type OriginId, type Ranges } from "@patina/base";
 import type { StorePort } from "../ports.js";
 
-/** A version is overdue after this long. One that no peer has offered for as long may be lost, and is no longer followed. */
+/**
+ * A version is overdue after this long. If no peer offers it for this long, it may be lost, and is no longer tracked.
+ */
 const OVERDUE_AFTER_MS = 60_000;
-/** Further origins are followed once there is room. */
+/** The maximum number of tracked origins. Others are added when there is room. */
 const ORIGINS_MAX = 256;
 
 export interface Overdue {
@@ -27,7 +33,7 @@ export class Offers {
     this.#store = store;
   }
 
-  /** A peer holds these versions, and this copy does not. */
+  /** Records that a peer holds these versions, which this replica lacks. */
   note(origin: OriginId, versions: Ranges, { monotonicMs }: Now): void {
     const version = versions.spans[0]?.[0];
     if (version === undefined) return;
@@ -46,6 +52,7 @@ export class Offers {
     return undefined;
   }
 
+  /** Returns the origin's tracked offer, or drops it if its version has arrived or is no longer offered. */
   #open(origin: OriginId, nowMs: number): Offer | undefined {
     const offer = this.#offers.get(origin);
     if (offer === undefined) return undefined;

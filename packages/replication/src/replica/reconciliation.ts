@@ -1,6 +1,11 @@
 /**
- * Anti-entropy with one peer: compares versions, requests what is missing here, and answers the peer's requests from
- * our rows. This alone makes the cluster converge.
+ * Runs anti-entropy, the periodic comparison with a peer that makes the cluster converge even if every pushed change is
+ * lost. Each writer (origin) numbers its transactions as versions, and a member's holdings list the versions that it
+ * has.
+ *
+ * A round starts with a `sum` frame, which has a hash of the holdings and a digest of the rows. If the hashes differ,
+ * the members exchange their holdings and request the missing versions. If the hashes are equal, the digests must be
+ * equal too, or `MergePlanner` schedules a merge. `RequestResponder` handles the peer's requests.
  */
 import {
   type Heads,
@@ -59,7 +64,7 @@ export class Reconciliation {
   readonly #planner: MergePlanner;
   readonly #antiEntropy: AntiEntropy;
   readonly #catchUp: CatchUp;
-  /** Dependencies of the changes being received, until the store has recorded them. */
+  /** The dependencies of the changes that are being received, kept until the database has recorded them. */
   #newDependencies = new Map<OriginId, number>();
   /** Peers that held the same versions at the last comparison. */
   readonly #equal = new Set<NodeId>();
@@ -67,12 +72,15 @@ export class Reconciliation {
   readonly #haveAgreed = new Map<NodeId, boolean>();
   readonly #reports: Reports;
   readonly #wholeReports: WholeReports;
-  /** The mark of our versions when a peer was last asked for everything it can give. */
+  /** `held.revision` when a peer was last asked for all missing versions. */
   #markAtRequest: number | undefined;
   #markAtRound: number | undefined;
-  /** Since the last round, a peer has had other versions or rows. */
+  /** Whether any peer has reported different versions or rows since the last round. */
   #hasDiffered = false;
-  /** On in a large cluster, where many peers have a stream for a single comparison. */
+  /**
+   * Whether to add a report of the versions on disk to the first response. This is set in a large cluster, where many
+   * peers connect for only one comparison.
+   */
   reportsDurableAtOnce = false;
 
   constructor(parts: ReconciliationParts) {
@@ -94,11 +102,13 @@ export class Reconciliation {
     return { kind: "wake", afterMs: this.#antiEntropy.nextRoundAfterMs(), timer: { kind: "sync" } };
   }
 
-  /** Starts a round with one of these peers, unless one is in progress. With `isHurried`, no quiet round is left out. */
+  /**
+   * Starts a round with one of the peers, unless one is in progress. Idle rounds may be skipped, unless `isHurried`.
+   */
   onRoundDue(servers: readonly NodeId[], now: Now, isHurried = false): ReplicaEffect[] {
-    const { mark } = this.#store.held;
-    const hasNews = this.#hasDiffered || mark !== this.#markAtRound || !this.#store.isComplete;
-    [this.#hasDiffered, this.#markAtRound] = [false, mark];
+    const revision = this.#store.held.mark;
+    const hasNews = this.#hasDiffered || revision !== this.#markAtRound || !this.#store.isComplete;
+    [this.#hasDiffered, this.#markAtRound] = [false, revision];
     const isSkipped = this.#antiEntropy.skipsRound(hasNews || isHurried);
     const peer = isSkipped ? undefined : this.#antiEntropy.pickPeer(servers, now);
     this.#reports.onRound(now);
@@ -107,7 +117,7 @@ export class Reconciliation {
     return [this.wakeForRound(), this.#reports.sum(peer, false), ...durable];
   }
 
-  /** Compares with a peer at once: it became reachable, or its queue has emptied. */
+  /** Compares with a peer immediately, for example because it has become reachable or its send queue has drained. */
   compareWith(peer: NodeId, now: Now): ReplicaEffect[] {
     this.#antiEntropy.begin(peer, now);
     return [this.#reports.sum(peer, false)];
@@ -117,12 +127,12 @@ export class Reconciliation {
     this.#antiEntropy.forgetPeer(peer);
     this.#reports.forgetPeer(peer);
     this.#wholeReports.forgetPeer(peer);
-    // A disagreement is remembered, so that its end can be told.
+    // Keep the record of a divergence, so that its end can be reported after the peer reconnects.
     if (this.#haveAgreed.get(peer) === true) this.#haveAgreed.delete(peer);
     this.#equal.delete(peer);
   }
 
-  /** For the store to record with the next changes. */
+  /** The dependencies that the database must record together with the next changes. */
   get newDependencies(): Heads {
     return this.#newDependencies;
   }
@@ -153,7 +163,7 @@ export class Reconciliation {
     return theirs.isReply ? effects : [...effects, this.#reports.sum(from, true)];
   }
 
-  /** For equal versions, which must give equal rows. */
+  /** Compares the digests of two replicas that hold the same versions, and must therefore have the same rows. */
   #compareRows(peer: NodeId, ours: string, theirs: string): ReplicaEffect[] {
     const before = this.#haveAgreed.get(peer);
     this.#haveAgreed.set(peer, ours === theirs);
@@ -173,6 +183,9 @@ export class Reconciliation {
       : effects;
   }
 
+  /**
+   * Handles a short report, which lists only recently changed origins. If the rest differ too, it asks for a full one.
+   */
   onRecent(from: NodeId, frame: Extract<Frame, { kind: "recent" }>, now: Now): ReplicaEffect[] {
     const { holdings: listed, restHash, isReply, isDurable } = frame;
     const { held } = this.#store;
@@ -196,7 +209,10 @@ export class Reconciliation {
     return this.#wholeReports.onMatched(matched).map((peer) => this.#reports.sum(peer, false));
   }
 
-  /** `theirs` has at least the origins of which the peer holds more than this copy. */
+  /**
+   * Requests the versions that a peer's report shows to be missing. `theirs` may omit origins where the peer is not
+   * ahead.
+   */
   #onReport(from: NodeId, theirs: Holdings, whole: () => Holdings, now: Now): ReplicaEffect[] {
     const { held } = this.#store;
     this.#hasDiffered = true;
@@ -231,8 +247,8 @@ export class Reconciliation {
   }
 
   /**
-   * A peer announces the dependencies of its next changes. If all of them are versions of this node, it is a reminder:
-   * the peer still needs those.
+   * Records the dependencies that a peer announces for its next changes. If the frame lists only this node's versions,
+   * it is instead a reminder that the peer still needs them (see `#remind`).
    */
   onRepairing(dependencies: Heads, now: Now): ReplicaEffect[] {
     const own = originNode(this.#store.origin);
@@ -248,6 +264,7 @@ export class Reconciliation {
     }
   }
 
+  /** Handles the end of a peer's response, and compares again immediately if there may be more to fetch. */
   onRepaired(from: NodeId, { isComplete }: Extract<Frame, { kind: "repaired" }>, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onRepaired(from);
     this.#diskCheck.onAnswered(from, now);
@@ -263,7 +280,8 @@ export class Reconciliation {
     timeoutMs = this.#config.gossip.wantTimeoutMs,
   ): ReplicaEffect[] {
     if (this.#planner.isCopying) return [];
-    if (this.#store.refusesWrites === true) return []; // Peers would send the same growing backlog in every round.
+    // A database that cannot write requests nothing, or peers would resend the same growing backlog in every round.
+    if (this.#store.refusesWrites === true) return [];
     const { wantVersionsMax, spansMax } = this.#config.gossip;
     const wants: OriginRanges[] = [];
     let left = wantVersionsMax;
@@ -288,9 +306,9 @@ export class Reconciliation {
   }
 
   /**
-   * Versions not to request from this peer: buffered ones, requested ones, and all versions that would
-   * have to wait for the clock. Requesting those would never close the gap. They may exceed the limit of one request,
-   * so they are excluded before it applies.
+   * The versions not to request from this peer: those that are buffered or already requested, and all versions of an
+   * origin whose timestamps are too far ahead to be applied. They are excluded before the size limit of a request is
+   * applied, because they could otherwise fill every request, and the real gap would never close.
    */
   #excludedVersions(from: NodeId, origin: OriginId, now: Now): Ranges {
     if (this.#early.has(origin)) return Ranges.of(1, VERSION_MAX);

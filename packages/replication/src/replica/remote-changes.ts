@@ -1,5 +1,8 @@
 /**
- * Applies what other members send: changes and empty versions in order and in slices, and pieces of snapshots.
+ * Applies the changes that other members send to the local database. Changes pass through the `Inbox`, which puts each
+ * writer's (origin's) changes in order. They are applied in batches of limited size, called slices, so that a backlog
+ * never blocks the main thread for long. When many frames arrive, their changes are gathered for a few milliseconds to
+ * share one transaction. Snapshot pieces are passed on to `Merge`.
  */
 import { asAppError, type Change, changeBytes, type EmptyVersions, holds, type NodeId, type Now } from "@patina/base";
 import { Gathering, type Inbox, type OriginRanges, type SliceScope } from "@patina/gossip";
@@ -14,7 +17,7 @@ import type { Spread } from "./spread.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
 import { event, orStoreEvents, type ReplicaEffect, storeEvents } from "./replica-effect.js";
 
-/** The parts of the replica that applying needs. */
+/** The other components of the `Replica` that this class uses. */
 interface SharedParts {
   readonly store: StorePort;
   readonly config: AgentConfig;
@@ -31,7 +34,7 @@ export class RemoteChanges {
   readonly #shared: SharedParts;
   readonly #gathering: Gathering;
   #isApplyScheduled = false;
-  /** Changes wait in the inbox for others, and a timer for that is set. */
+  /** Whether changes are waiting in the inbox to be applied together with later ones. */
   #hasGathered = false;
   #isGatherScheduled = false;
 
@@ -49,7 +52,7 @@ export class RemoteChanges {
     return this.applyGathered(now);
   }
 
-  /** Call it before any frame that compares holdings or ends an answer. */
+  /** Applies the gathered changes now. Call it before handling any frame that compares versions or ends a response. */
   applyGathered(now: Now): ReplicaEffect[] {
     return this.#hasGathered && !this.#isApplyScheduled ? this.#applyReady(now) : [];
   }
@@ -60,7 +63,7 @@ export class RemoteChanges {
     return merge.isSweeping ? orStoreEvents(() => this.#afterMergeStep(merge.sweep(now), now)) : this.#applyReady(now);
   }
 
-  /** The clock has reached changes that were stamped ahead of it. */
+  /** Retries the changes that were delayed because their timestamps were in the future. */
   onEarlyDue(now: Now): ReplicaEffect[] {
     this.#shared.early.onDue();
     return this.#applyReady(now);
@@ -68,7 +71,7 @@ export class RemoteChanges {
 
   onChanges(from: NodeId, changes: readonly Change[], now: Now): ReplicaEffect[] {
     const { store, config, inbox, reconciliation } = this.#shared;
-    // Own changes were written here. `links` detect a database that lacks some.
+    // Ignore this database's own changes. If it has lost some, the `links` frame of the greeting reveals that.
     const news = changes.filter((it) => it.origin !== store.origin && !holds(store.held.get(it.origin), it.version));
     for (const change of news) inbox.offer(change, store.held);
     const waits = news.length === 0 ? this.#hasGathered : this.#gathering.onArrival(now);
@@ -79,7 +82,7 @@ export class RemoteChanges {
       );
       return [...this.#gather(), ...reconciliation.want(from, gaps, now)];
     }
-    // Origins that wait for nothing yet are served at once, even if others have a backlog.
+    // While a backlog is being applied, origins that are not part of it (`fresh` ones) are still served immediately.
     const applied = this.#applyReady(now, this.#isApplyScheduled ? "fresh" : "all");
     return [...applied, ...reconciliation.want(from, inbox.knownGaps(store.held), now)];
   }
@@ -113,6 +116,7 @@ export class RemoteChanges {
     ];
   }
 
+  /** Handles requested versions that are empty, because all their rows have since been overwritten. */
   onEmpty(empties: readonly OriginRanges[], now: Now): ReplicaEffect[] {
     const { store, inbox } = this.#shared;
     for (const empty of empties) {
@@ -140,7 +144,7 @@ export class RemoteChanges {
       this.#isApplyScheduled = true;
       effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
     }
-    // A slice of fresh origins says nothing about the others that wait for the clock.
+    // A `fresh` slice has not looked at all origins, so its list of early changes is incomplete.
     return served === "fresh" ? effects : [...effects, ...early.await(tooEarly, now)];
   }
 

@@ -1,15 +1,19 @@
-/** Effects of a replica: frames to members, and effects that the agent passes on to its driver. */
+/**
+ * The effects that the components of a `Replica` return instead of doing I/O. `Agent` turns frames and broadcasts into
+ * writes to streams, and passes timers, write results and events on to the daemon. The helpers below turn database
+ * errors into effects.
+ */
 import { type AppError, asAppError, type Change, type Heads, type NodeId } from "@patina/base";
 import type { Frame, Interval } from "@patina/gossip";
 import type { AgentEvent, Effect } from "../protocol.js";
 
 export type ReplicaEffect =
   | { readonly kind: "frame"; readonly to: NodeId; readonly frame: Frame }
-  /** Own changes for all members, sent directly or through relays. */
+  /** Sends this member's changes to all members, directly or through relays. */
   | { readonly kind: "broadcast"; readonly changes: readonly Change[]; readonly isUrgent: boolean }
-  /** Changes of another member, for the members within an interval. */
+  /** Relays another member's changes to the members whose hashed ids are in `interval`. */
   | { readonly kind: "forward"; readonly changes: readonly Change[]; readonly interval: Interval }
-  /** For a few random members. */
+  /** Tells a few random members the latest version of these writers. */
   | { readonly kind: "announce-heads"; readonly heads: Heads }
   | Extract<Effect, { kind: "wake" | "outcome" | "event" }>;
 
@@ -17,12 +21,14 @@ export function event(what: AgentEvent): { readonly kind: "event"; readonly even
   return { kind: "event", event: what };
 }
 
-/** A busy store is no reason to stop the process. */
+/** Turns a database error into a `store-failed` event, which stops the process. A busy database causes no event. */
 export function storeEvents(error: AppError): ReplicaEffect[] {
   return error.code === "store-busy" ? [] : [event({ kind: "store-failed", error })];
 }
 
-/** Runs `work` and returns its effects. If the store fails, the peer gets no answer, and asks again or elsewhere. */
+/**
+ * Runs `work` and returns its effects. If the database fails, the peer gets no response, and asks again or elsewhere.
+ */
 export function orStoreEvents(work: () => ReplicaEffect[]): ReplicaEffect[] {
   try {
     return work();

@@ -1,10 +1,11 @@
 /**
- * One member's copy of the cluster's data: local writes go out, remote changes come in. It applies the decisions of
- * `gossip` to the store. The agent knows which members are reachable and how frames travel.
+ * Keeps one member's replica of the cluster's data in sync with the others. This class creates the components that send
+ * local writes and apply remote changes, and routes each frame and timer to the right one. It addresses peers by node
+ * id; its owner, `Agent`, knows which of them are reachable and how frames get there.
  *
- *   write ──► store ──► spread (to the others, at once)
- *   frames ─► remote changes (in order) ──► store
- *   rounds ─► reconciliation (what differs, and which peer has it) ──► merge (all rows, where versions do not suffice)
+ *   write ──► database ──► spread (push to the other members immediately)
+ *   frames ─► remote changes (put in order) ──► database
+ *   rounds ─► reconciliation (fetch missing transactions) ──► merge (read all rows, if that is not enough)
  */
 import { AppError, asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
 import { type Frame, Inbox, LINKS_MAX, type UnknownFrame } from "@patina/gossip";
@@ -103,7 +104,7 @@ export class Replica {
     return this.#tombstoneGc.rounds;
   }
 
-  /** Writes are accepted although no peer has confirmed that this database is the latest of its node. */
+  /** Whether writes are accepted although no peer has confirmed that this database is not an old copy. */
   get isUnconfirmed(): boolean {
     return this.#diskCheck.isUnconfirmed;
   }
@@ -112,7 +113,7 @@ export class Replica {
     return this.#diskCheck.isPending;
   }
 
-  /** Whether a round at this time would sync the disk. */
+  /** Whether an anti-entropy round at this time would sync the database to disk. */
   syncsAt({ monotonicMs }: Now): boolean {
     return !this.#store.isDurable && monotonicMs - this.#syncedMs >= this.#config.syncEveryMs;
   }
@@ -129,18 +130,22 @@ export class Replica {
     try {
       return this.#store.deletions.areMany();
     } catch (thrown) {
-      if (thrown instanceof AppError) return false; // The same round reads the store again, and reports its failure.
+      // The same round reads the database again, and reports the failure then.
+      if (thrown instanceof AppError) return false;
       throw thrown;
     }
   }
 
-  /** On in a cluster that sends changes through relays. These may lose some, so the newest versions are announced as well. */
+  /**
+   * Set in a large cluster, which sends changes through relays. Relays can lose changes, so new versions are announced
+   * too.
+   */
   set isRelayed(isOn: boolean) {
     this.#spread.announcesHeads = isOn;
     this.#reconciliation.reportsDurableAtOnce = isOn;
   }
 
-  /** So many changes arrive that they are applied together. */
+  /** Whether changes are arriving so fast that they are applied in batches. */
   get isBusy(): boolean {
     return this.#remote.isBusy;
   }
@@ -150,7 +155,7 @@ export class Replica {
     return this.#diskCheck.witnesses();
   }
 
-  /** Enlists this member if necessary, and schedules the first round. */
+  /** Adds this member to the member table if necessary, and schedules the first anti-entropy round. */
   start(now: Now): ReplicaEffect[] {
     const enlist = (): ReplicaEffect[] => {
       this.#diskCheck.replaceUnusedId();
@@ -177,7 +182,7 @@ export class Replica {
     return this.#writes.write(writes, now);
   }
 
-  /** `servers` are the peers for anti-entropy. */
+  /** Handles a timer. `peers` are the candidates for an anti-entropy round. */
   onWake(timer: ReplicaTimer, servers: readonly NodeId[], now: Now): ReplicaEffect[] {
     switch (timer.kind) {
       case "flush":
@@ -198,19 +203,23 @@ export class Replica {
         return [
           ...this.#syncToDisk(now),
           ...orStoreEvents(() => this.#planner.onRoundDue(servers, now)),
-          // Tombstones wait for a report of every member, which takes a large cluster many rounds.
+          // Do not skip idle rounds while tombstones pile up in a large cluster. Purging needs a report from every
+          // member, which takes many rounds.
           ...this.#reconciliation.onRoundDue(servers, now, this.#spread.announcesHeads && this.hasManyTombstones),
         ];
     }
   }
 
-  /** A peer became reachable: compares with it, and sends the hash of its latest version here, which reveals an old disk. */
+  /**
+   * Starts a comparison with a peer that has just connected. It also sends the hash of the peer's own latest version
+   * that is held here, from which the peer can tell whether its disk is an old copy.
+   */
   greet(peer: NodeId, now: Now): ReplicaEffect[] {
     const links = this.#store.held.originsOf(peer).flatMap((origin) => {
       const link = this.#store.chains.latest(origin);
       return link === undefined ? [] : [{ origin, ...link }];
     });
-    // Buffered versions that follow a gap may have been lost with the peer's disk, and will then be issued again.
+    // Drop the peer's buffered versions. It may have lost them with its disk, and would then reuse their numbers.
     this.#inbox.drop(
       (origin) => originNode(origin) === peer,
       () => Ranges.empty,
@@ -240,6 +249,7 @@ export class Replica {
   }
 
   #dispatch(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
+    // If the peer's current response omits purged deletions that are missing here, ignore it and merge instead.
     const isOutdated = this.#announcements.outdates(from);
     switch (frame.kind) {
       case "changes":
@@ -297,8 +307,8 @@ export class Replica {
   }
 
   /**
-   * Syncs applied changes to disk from time to time, so that other members may rely on them. Then lets the store forget
-   * tombstones.
+   * Periodically syncs the applied changes to disk, so that other members can rely on them. It then lets the database
+   * purge tombstones.
    */
   #syncToDisk(now: Now): ReplicaEffect[] {
     try {

@@ -1,4 +1,9 @@
-/** Tells peers which versions this member holds, as briefly as possible. */
+/**
+ * Builds the frames in which this member tells a peer which versions (transactions) it holds from each writer (origin).
+ * There are three sizes: `sum` has only hashes, `recent` lists the origins that have changed recently, and `holdings`
+ * lists all origins. A report is flagged as durable if its versions are on disk, which peers need to know before they
+ * purge tombstones.
+ */
 import { holdingsWithin, type NodeId, type Now } from "@patina/base";
 import { type Frame, NOT_COMPARABLE, RecentOrigins, type Report } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
@@ -15,7 +20,7 @@ export interface ReportsParts {
 export class Reports {
   readonly #parts: ReportsParts;
   readonly #recentOrigins: RecentOrigins;
-  /** The mark of the versions last reported to each peer as being on disk. */
+  /** The revision of the last durable report that each peer was sent. */
   readonly #reportedMarks = new Map<NodeId, number>();
 
   constructor({ store, config, tombstoneGc }: ReportsParts) {
@@ -37,13 +42,15 @@ export class Reports {
     return frameTo(to, { kind: "sum", holdingsHash: store.held.hash(), digest, isReply, isDurable: this.#isDurable });
   }
 
+  /** Reports the versions that are held now, whether or not they are on disk yet. */
   present(to: NodeId, isReply: boolean): ReplicaEffect {
     return this.#report(to, { isReply, isDurable: this.#isDurable });
   }
 
   /**
-   * Reports the versions on disk to a peer, once per disk sync. In a busy cluster two members never hold the same
-   * versions, and a `sum` with unequal hashes tells nothing about the disk.
+   * Reports the versions that were on disk at the last sync, once per sync and peer. A busy cluster needs this separate
+   * report, because two members never hold the same versions, and a `sum` with a different hash says nothing about
+   * them.
    */
   durable(to: NodeId): ReplicaEffect[] {
     const { durable } = this.#parts.tombstoneGc;
@@ -52,7 +59,7 @@ export class Reports {
     return [this.#report(to, { isReply: true, isDurable: true }, durable)];
   }
 
-  /** Answers a peer that differs in origins which a report with these flags has left out. */
+  /** Repeats a `recent` report in full, for a peer that differs in the origins which that report left out. */
   again(to: NodeId, { isReply, isDurable }: Report): ReplicaEffect[] {
     const { durable } = this.#parts.tombstoneGc;
     const present = this.#whole(to, { isReply, isDurable: this.#isDurable });
@@ -60,7 +67,9 @@ export class Reports {
     return [present, this.#whole(to, { isReply: true, isDurable: true }, durable)];
   }
 
-  /** Whether everything held is on disk and no dependency is missing. Only then may others forget tombstones because of it. */
+  /**
+   * Whether all held versions are on disk and no dependency is missing. Peers purge tombstones only on such a report.
+   */
   get #isDurable(): boolean {
     return this.#parts.store.isDurable && this.#parts.store.isComplete;
   }

@@ -1,6 +1,8 @@
 /**
- * Spreads changes quickly: pushes this member's changes, relays those of others, and requests versions that it has
- * heard of but not received. All this only saves time: anti-entropy alone delivers everything.
+ * Spreads changes through the cluster quickly. It pushes this member's changes, relays those of others, and announces
+ * heads, which are the latest version numbers of each writer (origin). It also requests versions that a peer has
+ * announced but that have not arrived. All this only reduces latency, because the periodic comparison in
+ * `reconciliation.ts` delivers every change anyway.
  */
 import {
   type Change,
@@ -27,7 +29,7 @@ import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
-/** Changes that delete rows are sent first: a proxy may still be sending traffic there. */
+/** A change that this member has committed, with the rows that it affected. */
 export interface OwnChange {
   readonly change: Change;
   readonly rows: readonly ChangedRow[];
@@ -48,7 +50,7 @@ export class Spread {
   readonly #heads: HeadGossip;
   readonly #seen: SeenCache;
   #isOverLimit = false;
-  /** Heads must be announced, because relays may lose pushed changes. */
+  /** Whether to announce all new heads. It is set in a large cluster, whose relays may lose pushed changes. */
   announcesHeads = false;
 
   constructor(store: StorePort, { gossip }: AgentConfig) {
@@ -61,7 +63,7 @@ export class Spread {
     this.#seen = new SeenCache(gossip.relayedVersionsMax);
   }
 
-  /** Pushes changes that were just committed. Over the push limit, only the head is announced. */
+  /** Pushes changes that were just committed. If the rate limit is exceeded, only the head is announced. */
   own(changes: readonly OwnChange[], now: Now): ReplicaEffect[] {
     if (changes.length === 0) return [];
     const bytes = changes.reduce((sum, { change }) => sum + changeBytes(change), 0);
@@ -73,20 +75,15 @@ export class Spread {
     }
     if (!isWithin || this.announcesHeads) effects.push(...this.#advanced(this.#store.origin));
     if (!isWithin) return effects;
+    // Deletions are sent first, because a proxy may still be sending traffic to the deleted machine.
     const isUrgent = changes.some(({ rows }) => rows.some(({ kind }) => kind === "delete"));
-    return [
-      ...effects,
-      ...this.#push(
-        this.#broadcast.offer(
-          changes.map(({ change }) => change),
-          isUrgent,
-          this.#commits.onArrival(now),
-        ),
-      ),
-    ];
+    const committed = changes.map(({ change }) => change);
+    const isBusy = this.#commits.onArrival(now);
+    const step = this.#broadcast.offer(committed, isUrgent, isBusy);
+    return [...effects, ...this.#push(step)];
   }
 
-  /** Changes of other members were applied. */
+  /** Schedules the announcement of new heads after other members' changes were applied. */
   applied(changes: readonly Change[]): ReplicaEffect[] {
     if (!this.announcesHeads) return [];
     return [...new Set(changes.map(({ origin }) => origin))].flatMap((origin) => this.#advanced(origin));
@@ -102,7 +99,7 @@ export class Spread {
     return fresh.length === 0 ? [] : [{ kind: "forward", interval, changes: fresh }];
   }
 
-  /** A member announces the latest versions that it holds. */
+  /** Handles a peer's announcement of its heads, and schedules requests for the versions that are missing here. */
   onHeads(from: NodeId, heads: Heads, now: Now): ReplicaEffect[] {
     const holdings = this.#store.held;
     const effects: ReplicaEffect[] = [];

@@ -1,20 +1,23 @@
 /**
- * Checks that this database is the latest of its node. If a disk was restored from an old copy, the node has issued
- * versions that the copy lacks, and would issue their numbers again with other content. No member could tell the two
- * apart.
+ * Keeps a database that was restored from an old copy of its disk from reusing version numbers. A database numbers its
+ * transactions as versions, under an id called its origin. An old copy would issue some numbers again with different
+ * content, and no member could tell the two apart.
  *
- * So after a restart, local writes wait until a peer has confirmed this database, and a little longer for all other
- * members. If one does not confirm, or knows more versions, the next ones are issued under a new id, which is always
- * safe. The missing versions of the old id are fetched like those of any member.
- *
- * A clone would be confirmed like its original, so a database that starts in another place takes a new id at once.
- * The checkpoint store is a witness, too, and the only one of a member that has never had others.
- * If numbers were issued twice all the same, the database gets a new id, too, and the members merge their rows.
+ * After a restart, local writes therefore wait until the other members confirm that they hold no later version of this
+ * origin. If a member holds more or does not respond in time, the database takes a new origin id (`renew`), which is
+ * always safe. It then fetches the missing versions of its old id like those of any other member.
  *
  *   start ──► checking ──all members have confirmed──► writing
  *                 ├── a peer holds more of our versions ──► new id, caught up ──► writing
  *                 ├── some have confirmed, the others not in time ──► new id ──► writing
  *                 └── no peer at all for `aloneAfterMs` ──► new id ──► writing, unconfirmed
+ *
+ * There are three further safeguards:
+ * - Members would confirm a clone just like its original, so a database that starts at another address or in another
+ *   directory takes a new id immediately.
+ * - The database is also compared with the checkpoints in the object store. For a member that has never had peers, that
+ *   is the only check.
+ * - If numbers were reused after all (a fork), the database takes a new id, and the members merge their rows.
  */
 import { type HoldingLookup, type NodeId, type Now, originNode, VERSION_MAX } from "@patina/base";
 import type { OriginLink } from "@patina/gossip";
@@ -26,25 +29,29 @@ import { event, type ReplicaEffect } from "./replica-effect.js";
 export class StaleDiskCheck {
   readonly #store: StorePort;
   readonly #config: AgentConfig;
-  /** The last version that this database had issued when the process started, or got a new id. */
+  /** The last version that this database had issued when the process started, or 0 after it has taken a new id. */
   #issuedBefore: number;
   #isOpen: boolean;
   #isCaughtUp = false;
   #startedMs: number | undefined;
   #confirmedMs: number | undefined;
   #renewedMs: number | undefined;
-  /** Nodes evicted later may have received versions that this disk has lost. */
+  /**
+   * The nodes that need not confirm. A node that was evicted later may have received versions that this disk has lost.
+   */
   readonly #evictedAtStart: ReadonlySet<NodeId>;
   #hasForked = false;
   readonly #confirmed = new Set<NodeId>();
-  /** Peers whose answer to our first request is incomplete. It may name further members. */
+  /**
+   * Peers that count as confirming only when their first response is complete, because it may reveal further members.
+   */
   readonly #awaited = new Set<NodeId>();
   /** Groups of local writes that wait, in order of arrival. The driver limits their number. */
   readonly #deferred: (readonly Ticketed[])[] = [];
   /** Writes are accepted although no peer has confirmed this database. */
   isUnconfirmed = false;
 
-  /** `hasPeers`: there are seeds or known members. Without any, no other member can have seen another copy. */
+  /** `hasPeers` says whether there are seeds or known members. Without any, nobody can have seen another copy. */
   constructor(store: StorePort, config: AgentConfig, hasPeers: boolean) {
     this.#store = store;
     this.#config = config;
@@ -55,19 +62,21 @@ export class StaleDiskCheck {
   }
 
   /**
-   * A disk may have been copied between a renewal and the first version of the new id. An unused id costs the members
-   * nothing, so it is replaced instead of confirmed. Throws `store-failed`.
+   * Replaces an origin id that was renewed but never used, because the disk may have been copied before its first
+   * write. An unused id costs the other members nothing, so it is not worth confirming. Throws `store-failed`.
    */
   replaceUnusedId(): void {
     const node = originNode(this.#store.origin);
     if (this.#issued === 0 && this.#store.held.originsOf(node).length > 0) this.#store.renew();
   }
 
-  /** Throws `store-failed`. */
+  /**
+   * Takes a new id at startup if the database has moved, or the checkpoints suggest an old copy. Throws `store-failed`.
+   */
   renewIfDoubted(now: Now): ReplicaEffect[] {
     const { hasMoved, storeDoubt } = this.#store.lineage;
     if (hasMoved) return this.renew("moved", now);
-    // A silent store matters only if no member has to confirm this database.
+    // An unreachable object store matters only if there is no member to confirm this database.
     const isDoubted = storeDoubt === "old-copy" || (storeDoubt === "unconfirmed" && this.#isOpen);
     return isDoubted ? this.renew(storeDoubt, now) : [];
   }
@@ -82,7 +91,7 @@ export class StaleDiskCheck {
     return !this.#isOpen || this.#deferred.length > 0;
   }
 
-  /** The nodes that may hold more of this database than it does itself. */
+  /** The nodes that may hold versions which this database has lost. */
   witnesses(): NodeId[] {
     const { members } = this.#store;
     return [...members.roster(), ...members.evicted().filter((node) => !this.#evictedAtStart.has(node))];
@@ -104,7 +113,9 @@ export class StaleDiskCheck {
     return this.#isOpen ? this.#deferred.shift() : undefined;
   }
 
-  /** A peer reports what it holds. `isAsked`: it was asked for versions that are missing here, and will answer. */
+  /**
+   * Handles a peer's report of its versions. `isAsked` means that it was asked for missing versions, and will respond.
+   */
   onHoldings(peer: NodeId, theirs: HoldingLookup, isAsked: boolean, now: Now): ReplicaEffect[] {
     if (isAsked) this.#awaited.add(peer);
     else this.#confirm(peer, now);
@@ -127,13 +138,14 @@ export class StaleDiskCheck {
     if (!this.#isOpen) this.#confirmed.delete(peer);
   }
 
-  /** Another member knows this version of our database. */
+  /** Checks a version of this database's origin that a peer knows of, and takes a new id if it is missing here. */
   onOwnVersion(version: number, now: Now): ReplicaEffect[] {
-    if (version <= this.#issued || version === VERSION_MAX) return []; // Earlier releases mark a lost writer so.
+    // `VERSION_MAX` is not a real version: earlier releases use it to record a lost writer.
+    if (version <= this.#issued || version === VERSION_MAX) return [];
     return this.#issued === this.#issuedBefore ? this.renew("old-copy", now) : this.#onFork(version, now);
   }
 
-  /** A peer reports the hash chain of this node's versions as it knows them. */
+  /** Compares a peer's hash of this origin's history with the local one. Different hashes reveal a fork. */
   onLinks(links: readonly OriginLink[], now: Now): ReplicaEffect[] {
     const link = links.find(({ origin }) => origin === this.#store.origin);
     if (link === undefined) return [];
@@ -173,7 +185,7 @@ export class StaleDiskCheck {
     this.#confirmedMs ??= now.monotonicMs;
   }
 
-  /** Throws `store-failed`. */
+  /** Switches the database to a new origin id. Throws `store-failed`. */
   renew(reason: RenewReason, now: Now): ReplicaEffect[] {
     this.#store.renew();
     this.#issuedBefore = 0;
@@ -181,7 +193,10 @@ export class StaleDiskCheck {
     return [event({ kind: "renewed", origin: this.#store.origin, reason })];
   }
 
-  /** A peer has another history up to `version`. If an earlier process issued that, the two may have parted anywhere. */
+  /**
+   * Records that a peer has a different history up to `version`. If that version was issued before this process
+   * started, the histories may have diverged at any point, so the fork is recorded at version 0.
+   */
   #onFork(version: number, now: Now): ReplicaEffect[] {
     const { lineage, origin } = this.#store;
     lineage.setForks(new Map(lineage.forks).set(origin, version > this.#issuedBefore ? this.#issuedBefore : 0));

@@ -1,6 +1,8 @@
 /**
- * Garbage collection of tombstones. A deletion may be forgotten once every enlisted member holds it on disk. A copy
- * that missed a forgotten deletion makes up for it by a merge (`merge.ts`).
+ * Decides when the database may purge tombstones, the records that keep old writes from bringing deleted rows back. A
+ * tombstone can go once every member in the member table (every enlisted member) has the deletion on disk. This class
+ * passes the members' reports to `Stability`, which finds the stable versions (transactions) for which that is true. A
+ * replica that has missed a purged deletion, such as an evicted one, repairs itself by a merge (`merge.ts`).
  */
 import {
   headsOf,
@@ -22,7 +24,7 @@ import type { StorePort } from "../ports.js";
 /** After this many disk syncs, every member has reported the versions that any member held before them. */
 const SYNCS_PER_ROUND_MAX = 4;
 
-/** Holdings that are on disk, and their mark. */
+/** The versions that were on disk at one moment, and the value of `held.revision` at that moment. */
 export interface Durable {
   readonly mark: number;
   readonly holdings: Holdings;
@@ -33,19 +35,23 @@ export class TombstoneGc {
   readonly #config: AgentConfig;
   readonly #stability: Stability;
   #durable: Durable | undefined;
-  /** Copying the holdings and ending a round go through all origins, so both rest for longer with more of them. */
+  /**
+   * When the holdings were last copied, and when a round of reports last ended. Both operations visit every writer
+   * (origin), so they run less often as origins accumulate.
+   */
   #copiedMs = -Infinity;
   #endedMs = -Infinity;
+  /** A cache that maps each enlisted node to the origin id of its replica. */
   #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
-  /** Peers that are reading all our rows, and how long their next request may take. */
+  /** The peers that are reading a snapshot of this replica, each with the deadline for its next request. */
   readonly #readUntilMs = new Map<NodeId, number>();
-  /** The latest stable versions, and the copies that reported them. */
+  /** The latest stable versions, and the replicas that reported them. */
   #stable: { readonly heads: Heads; readonly copies: readonly OriginId[] } = { heads: new Map(), copies: [] };
-  /** The store has not been told of these yet. */
+  /** Whether `#stable` has yet to be passed to the database. */
   #isDue = false;
   /** Number of rounds since the start that found stable versions. */
   rounds = 0;
-  /** A newcomer forgets nothing: every member would have to merge its rows. */
+  /** An agent that is still joining purges nothing, because every member would then have to merge its rows. */
   readonly #joining: Waiting;
 
   constructor(store: StorePort, config: AgentConfig, joining = JOINED) {
@@ -61,7 +67,7 @@ export class TombstoneGc {
     if (copy !== undefined) this.#stability.noteHeld(copy, holdings);
   }
 
-  /** The same for a member that holds what this one holds, except for the `listed` origins. */
+  /** Like `noteHeld`, for a member that holds the same versions as this one, except for the `listed` origins. */
   noteAlike(member: NodeId, listed: Holdings = new Map()): void {
     const { held } = this.#store;
     if (listed.size === 0 && held.size <= this.#config.gossip.wholeOriginsMax) return this.noteHeld(member, held.all());
@@ -90,14 +96,14 @@ export class TombstoneGc {
   }
 
   /**
-   * The versions held when that was last the case. In a busy cluster the latest versions are never on disk yet, but
-   * other members may rely on these.
+   * The versions that `noteDurable` last recorded. In a busy cluster, the latest versions are never on disk yet, so
+   * these are reported to other members instead.
    */
   get durable(): Durable | undefined {
     return this.#durable;
   }
 
-  /** A peer's merge starts again if this copy forgets more meanwhile, so forgetting waits for it. */
+  /** Pauses purging while a peer reads a snapshot, because a purge would force the peer to restart its merge. */
   noteRead(peer: NodeId, isLastPiece: boolean, { monotonicMs }: Now): void {
     if (isLastPiece) return void this.#readUntilMs.delete(peer);
     const { mergeRetriesMax, gossip } = this.#config;
@@ -105,7 +111,10 @@ export class TombstoneGc {
     this.#store.deletions.pause();
   }
 
-  /** Tells the store which tombstones may be forgotten. After a pause for a merge, that needs no further round. */
+  /**
+   * Tells the database which tombstones it may purge. If a merge delays that, the result is kept, so no new round of
+   * reports is needed afterwards.
+   */
   run(now: Now, isMerging = false): void {
     if (this.#durable === undefined) return;
     this.noteHeld(originNode(this.#store.origin), this.#durable.holdings);
@@ -120,7 +129,7 @@ export class TombstoneGc {
       this.#isDue = true;
     }
     for (const [peer, untilMs] of this.#readUntilMs) if (untilMs <= now.monotonicMs) this.#readUntilMs.delete(peer);
-    // A member that has enlisted since may have an older write.
+    // Discard the result if the members have changed, because a new member may have an older write of a deleted row.
     this.#isDue &&= copies === this.#stable.copies || copies.join() === this.#stable.copies.join();
     if (!this.#isDue || isMerging || this.#joining.isWaiting || this.#readUntilMs.size > 0) return;
     this.#isDue = false;

@@ -1,4 +1,8 @@
-/** Answers a peer's requests for versions and for pieces of a snapshot, from the rows of this member. */
+/**
+ * Responds to the two requests with which a peer fetches data from this replica. A `want` frame asks for specific
+ * versions (transactions), and a `piece-want` frame asks for the next piece of a snapshot of all rows. If this replica
+ * has purged tombstones that the peer may need (forgotten deletions), it announces that before the response.
+ */
 import { type Heads, holdingsWithin, type NodeId, type Now, type OriginId } from "@patina/base";
 import { type Frame, NO_CURSOR, type OriginRanges, type SnapshotPiece } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
@@ -8,7 +12,9 @@ import { appliedIn, missingDependencies } from "./held.js";
 import { event, orStoreEvents, type ReplicaEffect } from "./replica-effect.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
 
-/** The last piece that a peer was sent in protocol 2, and the state that it has described. */
+/**
+ * The last piece that a peer was sent, and this replica's state at that time. The next piece describes only changes.
+ */
 interface SentPiece {
   readonly number: number;
   readonly mark: number;
@@ -21,7 +27,7 @@ export class WantAnswerer {
   readonly #store: StorePort;
   readonly #config: AgentConfig;
   readonly #tombstoneGc: TombstoneGc;
-  /** Peers for whose present merge our rows were counted. */
+  /** The peers for whose current merge this replica has verified that it has lost no rows. */
   readonly #readers = new Set<NodeId>();
   readonly #sent = new Map<NodeId, SentPiece>();
   readonly #drafts = new Map<NodeId, AnswerDraft>();
@@ -34,8 +40,9 @@ export class WantAnswerer {
   }
 
   /**
-   * A long answer is read in several steps, and still sent as one, since each further answer costs the peer two round trips. A peer has one
-   * such draft at most. After an error the peer gets no answer, which is better than half of one.
+   * Responds to a request for versions. A long response is read in several steps but sent as one, because each further
+   * response would cost the peer two round trips. Each peer has at most one such draft. After an error, the peer gets
+   * no response, which is safer than a partial one.
    */
   answer(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
     const [store, { gossip }] = [this.#store, this.#config];
@@ -43,7 +50,7 @@ export class WantAnswerer {
     return orStoreEvents(() => this.#readOn(from, new AnswerDraft(store, gossip, wants, steps)));
   }
 
-  /** Drafts take turns. */
+  /** Performs the next step of one draft. Drafts take turns. */
   onStepDue(): ReplicaEffect[] {
     const [next] = this.#drafts;
     if (next === undefined) return [];
@@ -53,11 +60,12 @@ export class WantAnswerer {
     return orStoreEvents(() => this.#readOn(to, draft.isOutdated ? anew() : draft));
   }
 
-  /** Without an answer, the peer asks again or elsewhere. Throws `store-failed`. */
+  /** Responds with one snapshot piece. Throws `store-failed`, in which case the peer asks again or elsewhere. */
   piece(to: NodeId, want: PieceWant, now: Now): ReplicaEffect[] {
     const [store, { after }] = [this.#store, want];
     const previous = this.#continued(to, want);
     const announced = previous === undefined ? this.#announce(to) : [];
+    // The peer may treat rows that the snapshot lacks as deleted, so first verify that the disk has not lost any.
     const isUnchecked = announced.length > 0 && !this.#readers.has(to);
     if (isUnchecked && !store.merges.hasAllRows()) return [event({ kind: "rows-missing", peer: to })];
     const { snapshotBytes } = this.#config.gossip;
@@ -99,7 +107,10 @@ export class WantAnswerer {
     return { holdings: new Map(), dependencies: new Map([...heads, ...missingDependencies(store)]) };
   }
 
-  /** The frames that precede an answer to `wants`, or without them a piece of all rows. Throws `store-failed`. */
+  /**
+   * Returns the frames that announce purged tombstones before a response to `wants`, or before a snapshot piece if
+   * `wants` is undefined. Throws `store-failed`.
+   */
   #announce(to: NodeId, wants?: readonly OriginRanges[]): ReplicaEffect[] {
     const { deletions } = this.#store;
     const heads = wants === undefined ? deletions.forgotten() : forgottenAmong(wants, deletions.forgotten());

@@ -1,12 +1,15 @@
 /**
- * Requests the whole holdings of one peer at a time. A member that joins or returns differs from all its peers in the same
- * origins, and a hundred whole reports would block it for seconds. The other peers are compared again once it has caught up.
+ * Lets `Reconciliation` request a full version vector from only one peer at a time. Peers normally send short reports,
+ * which list only the writers (origins) that were active recently. A member that joins or returns differs from all its
+ * peers in the other origins too, and a hundred full reports would block it for seconds. The other peers are therefore
+ * postponed, and compared again once this member has caught up.
  */
 import type { NodeId, Now } from "@patina/base";
 
 export class WholeReports {
   readonly #timeoutMs: number;
   readonly #postponed = new Set<NodeId>();
+  /** The peer that was asked for a full report. `isAwaited` is true if other peers were postponed because of it. */
   #asked: { readonly peer: NodeId; readonly untilMs: number; isAwaited: boolean } | undefined;
 
   constructor(timeoutMs: number) {
@@ -14,8 +17,9 @@ export class WholeReports {
   }
 
   /**
-   * The peer has sent everything that it was asked for. Returns whether to compare with it at once, which may end the wait of the
-   * others. That happens once for each wait: a busy member gets dozens of answers a second.
+   * Called when a peer has sent all requested versions. Returns whether to compare with it again immediately, which may
+   * release the postponed peers. It returns true only once per wait, because a busy member gets dozens of responses a
+   * second.
    */
   onAnswered(peer: NodeId): boolean {
     if (this.#asked?.peer !== peer) return false;
@@ -24,7 +28,7 @@ export class WholeReports {
     return isAwaited;
   }
 
-  /** A brief report of the peer has left out origins that differ. Returns whether to request the whole one now. */
+  /** Called when a peer's short report was not enough. Returns whether to request the full report now. */
   mayAsk(peer: NodeId, { monotonicMs }: Now): boolean {
     const asked = this.#asked;
     if (asked !== undefined && asked.peer !== peer && asked.untilMs > monotonicMs) {
@@ -37,12 +41,12 @@ export class WholeReports {
     return true;
   }
 
-  /** The peer's whole report has arrived, and it has nothing to send. */
+  /** Called when the peer's full report has arrived, and shows nothing to fetch. */
   onDone(peer: NodeId): void {
     if (this.#asked?.peer === peer) this.#asked = undefined;
   }
 
-  /** A brief report of this peer was enough. Returns the peers to compare with again. */
+  /** Called when a peer's short report was enough. Returns the postponed peers, which should now be compared again. */
   onMatched(peer: NodeId): NodeId[] {
     this.onDone(peer);
     const others = [...this.#postponed].filter((it) => it !== peer);

@@ -1,7 +1,10 @@
 /**
- * Decides which members get a message directly, which through a relay, and in which lane of a stream. Also opens and releases
- * streams as members come and go. A `heads` frame names only the newest version of each origin, and its receiver requests the
- * changes that it lacks.
+ * Routes outgoing frames. It decides which members get a change directly and which through a relay, and chooses each
+ * frame's lane, the priority queue of a stream (see `lanes.ts`). It also opens and releases streams as members come and
+ * go.
+ *
+ * Where sending a change would be too costly, the peer gets a `heads` frame instead. That names only each writer's
+ * latest version, and the peer requests what it lacks.
  */
 import { type Change, changeBytes, type Heads, must, type NodeId, type Rng } from "@patina/base";
 import { encodeFrame, type Frame, type Interval, Topology } from "@patina/gossip";
@@ -11,7 +14,7 @@ import type { Lane } from "./lanes.js";
 import type { PeerStreams } from "./peer-streams.js";
 import type { Effect } from "../protocol.js";
 
-/** Answers to a request for changes. They share a lane, so that they arrive in order. */
+/** The frames that make up a response to a request for changes. They share a lane, so that they arrive in order. */
 const REPAIRS = new Set<Frame["kind"]>([
   "horizon",
   "forgotten",
@@ -47,7 +50,10 @@ export class Delivery {
     return this.#topology.isLarge;
   }
 
-  /** Opens the streams that the topology needs, and releases those to other living members. Streams to dead ones close by themselves. */
+  /**
+   * Opens the streams that the topology needs, and releases those to other live members. Streams to dead members are
+   * closed separately.
+   */
   updateStreams(up: ReadonlyMap<NodeId, Member>, mayRelay: (node: NodeId) => boolean): Effect[] {
     this.#topology.update([...up.keys()], mayRelay);
     const before = this.#streamPeers;
@@ -63,7 +69,10 @@ export class Delivery {
     return effects;
   }
 
-  /** The frames of one step for one lane are one message. `begun` collects the messages of this step. */
+  /**
+   * Sends one frame. All frames for the same peer and lane in one step of the agent form a message, which is queued or
+   * dropped as a whole. `begun` records which messages this step has started.
+   */
   sendFrame(to: NodeId, frame: Frame, begun = new Set<string>()): Effect[] {
     const lane = REPAIRS.has(frame.kind) ? "repair" : "control";
     const isSequel = begun.has(lane + to);
@@ -72,8 +81,9 @@ export class Delivery {
   }
 
   /**
-   * Sends this member's own changes to everyone. A large batch goes through one relay, and the second only gets its
-   * heads. So do all changes but deletions in a busy cluster, where a second copy would double the frames of every member.
+   * Sends this member's own changes to all members. Each other group normally gets them through two relays. The second
+   * relay gets only the heads if the batch is large, or if the cluster is busy and the batch has no deletions, because
+   * a second copy would double the frames that every member receives.
    */
   broadcast(changes: readonly Change[], isUrgent: boolean, isBusy = false): Effect[] {
     const lane: Lane = isUrgent ? "urgent" : "own";

@@ -1,32 +1,34 @@
 /**
- * Outgoing frames for one peer, in lanes by priority, each with a size limit. The transport gets only a little at a
- * time, so that urgent frames can still overtake.
+ * The send queues for one peer. Frames wait in five lanes, each with a priority and a size limit. The transport is
+ * given only a little data at a time, so that urgent frames can still overtake the rest.
  *
- *   control   greetings, requests and heads
- *   urgent    own changes that delete rows: a proxy must stop sending traffic there
- *   own       other own changes
- *   relayed   changes forwarded for other members
- *   repair    answers to wants. They get at least a tenth of the bytes, so that catching up never starves
+ *   control   greetings, requests and heads (announcements of the latest version numbers)
+ *   urgent    this member's changes that delete rows, so that proxies stop using deleted machines quickly
+ *   own       this member's other changes
+ *   relayed   changes that are forwarded for other members
+ *   repair    responses to requests, which get at least a tenth of the bytes so that catching up never starves
  *
- * A full lane refuses new frames and keeps the older ones, because a peer applies versions in order. The peer is then
- * lagging: it gets heads in place of changes until the lanes are empty, and then the two compare.
+ * A full lane rejects new frames and keeps the older ones, because the peer applies changes in order. The peer is then
+ * lagging: it gets heads instead of changes until the lanes have drained, and then the two members compare versions.
  *
- * A message of several frames is taken whole or not at all, and an empty lane takes one of any size. Reports and answers
- * grow with the cluster's origins, so no fixed limit would hold them for good.
+ * A message of several frames is accepted or rejected as a whole, and an empty lane accepts a message of any size.
+ * Reports and responses grow with the number of writers that a cluster has had, so they would eventually exceed any
+ * fixed limit.
  */
 import type { AgentConfig } from "../config.js";
 
 export type Lane = "control" | "urgent" | "own" | "relayed" | "repair";
 
 const BY_RANK: readonly Lane[] = ["control", "urgent", "own", "relayed", "repair"];
-/** One of this many bytes belongs to a repair, if there is any. */
+/** The repair lane gets a turn after the other lanes have sent the equivalent of this many full frames. */
 const REPAIR_SHARE = 10;
 
 interface Queue {
   readonly frames: Uint8Array[];
+  /** The index of the first frame that has not been sent. */
   next: number;
   bytes: number;
-  /** The last message did not fit. */
+  /** The first frame of the last message did not fit, so its remaining frames are rejected too. */
   isRefusing: boolean;
 }
 
@@ -54,8 +56,8 @@ export class Lanes {
   }
 
   /**
-   * Queues a frame. Returns false if the lane is full, or if the frame has changes and the peer is lagging. `isSequel`: the frame
-   * continues the lane's last message.
+   * Queues a frame. Returns false if the lane is full, or if the frame has changes and the peer is lagging.
+   * `isContinuation` means that the frame belongs to the same message as the lane's previous frame.
    */
   add(lane: Lane, frame: Uint8Array, isSequel = false): boolean {
     const queue = this.#queue(lane);
@@ -78,7 +80,7 @@ export class Lanes {
     return true;
   }
 
-  /** Removes and returns the frames that may leave now, in order. */
+  /** Removes and returns as many frames as the transport may be given now, in order of priority. */
   leaving(): Uint8Array[] {
     const frames: Uint8Array[] = [];
     while (this.#unflushed < this.#config.peerWindowBytes) {

@@ -1,10 +1,11 @@
 /**
- * Detects two processes with one node id, which happens when a copied data directory runs twice. Of two processes, the
- * later start counts. Frames of the older one are no longer read, or versions of two databases would be taken for one.
- * A frame tells the older process so, because its datagrams are ignored as replays of an old start.
+ * Detects that two of this member's peers have the same node id, which happens when a copied data directory is run
+ * twice. The process that started later wins. Frames from the older process are ignored, because the writes of two
+ * databases would otherwise be mistaken for those of one. The older process is told so on its stream, since its
+ * datagrams are discarded as replays.
  *
- * Only streams count as evidence: they prove a certificate and a running process. Datagrams can be replayed, or forged
- * by anyone with the cluster's key.
+ * Only streams count as evidence, because they prove both a certificate and a running process. Datagrams can be
+ * replayed, or forged by anyone who has the cluster's key.
  */
 import type { NodeId } from "@patina/base";
 import { encodeFrame, type Start } from "@patina/gossip";
@@ -14,21 +15,25 @@ import type { Effect, StreamId } from "../protocol.js";
 
 export class NameConflicts {
   readonly #streams: PeerStreams;
-  /** Streams per node with the start that each has announced. Usually there is one. */
+  /** For each node, the process start that each of its streams has announced. */
   readonly #starts = new Map<NodeId, Map<StreamId, Start>>();
 
   constructor(streams: PeerStreams) {
     this.#streams = streams;
   }
 
-  /** The other end of a stream has announced its start. `member` is what membership knows of the node. */
+  /**
+   * Handles a `start` frame, in which a peer announces its boot number. `member` is the failure detector's record of
+   * it.
+   */
   onStart(stream: StreamId, node: NodeId, { boot, address }: Start, member: Member | undefined): Effect[] {
     const starts = this.#starts.get(node) ?? new Map<StreamId, Start>();
     this.#starts.set(node, starts.set(stream, { boot, address }));
     const latest = [...starts.values()].reduce((a, b) => (isLater(b, a) ? b : a));
     const older = [...starts].filter(([, start]) => isLater(latest, start));
     if (older.length > 0) return older.flatMap(([it]) => this.#refuse(it, node, latest, true));
-    // A later start is gone. The remaining process needs a greater boot number, or its datagrams are never believed.
+    // If a later process of the node has died or left, this one must restart with a greater boot number. Otherwise its
+    // datagrams would be ignored for ever.
     const isBelowGone = member !== undefined && isGone(member) && member.boot > boot;
     return isBelowGone ? this.#refuse(stream, node, member, false) : [];
   }
@@ -39,7 +44,7 @@ export class NameConflicts {
     if (starts?.size === 0) this.#starts.delete(node);
   }
 
-  /** Frames of an older start do not prove that the start known to membership is alive. */
+  /** Whether a frame on this stream shows that the member is alive. It does not if it comes from an older process. */
   isSignOfLife(stream: StreamId, member: Member | undefined): boolean {
     const start = member === undefined ? undefined : this.#starts.get(member.nodeId)?.get(stream);
     return start === undefined || member === undefined || start.boot >= member.boot;
@@ -56,8 +61,8 @@ export class NameConflicts {
 }
 
 /**
- * Orders starts by boot number, then by address, so that all members choose the same of two copies started in one
- * millisecond.
+ * Whether `a` started after `b`. The address breaks ties, so that all members choose the same winner even if two copies
+ * started in the same millisecond.
  */
 export function isLater(a: Start, b: Start): boolean {
   return a.boot === b.boot ? a.address > b.address : a.boot > b.boot;

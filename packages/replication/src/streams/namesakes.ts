@@ -1,13 +1,14 @@
 /**
- * Detects other processes with this node's id when there is no third member to report them, as when every host of a region got
- * the same certificate. Each of them dials the seeds, and so they meet:
+ * Detects another process with this node's own id when there is no third member to report it, for example because every
+ * host of a region was given the same certificate. Such processes meet because they all dial the seeds. The one that
+ * started later supersedes the other, which then stops accepting writes.
  *
  *   later ──hello, start──► earlier        the earlier process is superseded at once
  *   later ◄──hello, start── earlier
  *   later ◄──outlived────── earlier        only if it knows an even later process
  *
- * The superseded process dials the later one again and again. If that one stops answering, the driver restarts this process with a
- * higher boot number.
+ * The superseded process keeps dialling the later one. If that stops responding, the superseded process is restarted
+ * with a higher boot number, and takes over.
  */
 import type { Now } from "@patina/base";
 import { encodeFrame, type Start } from "@patina/gossip";
@@ -35,7 +36,7 @@ export class Namesakes {
     this.#config = config;
   }
 
-  /** The other end of a stream has greeted with this node's id, and announces its start. */
+  /** Handles the `start` frame of a process that has greeted with this node's id. */
   onStart(stream: StreamId, { boot, address }: Start, now: Now): Effect[] {
     const start = { boot, address };
     if (boot === this.#self.boot && address === this.#self.address) {
@@ -53,7 +54,7 @@ export class Namesakes {
     return [...end, ...[refused, ...events].map((event): Effect => ({ kind: "event", event }))];
   }
 
-  /** Another process with this node's id reports an even later one, which this process then asks itself. */
+  /** Handles a duplicate's report of an even later process. This process then dials that one directly. */
   onOutlived({ boot, address }: Start, now: Now): void {
     const start = { boot, address };
     if (this.#later === undefined || isLater(start, this.#later.start)) this.#follow(start, now);

@@ -1,6 +1,8 @@
 /**
- * Streams to the other members. Each member dials the others and sends on the stream that it opened. Answers return on
- * the stream of their question. Before the greeting with cluster, generation and node, no other frame is read.
+ * Manages the replication streams to the other members: dialling, greeting, reconnecting and queueing frames. Each
+ * member dials the others, and prefers to send on the stream that it opened. A stream starts with a greeting (`hello`)
+ * that names the cluster, its generation and the node, and no other frame is read before that. The class has no
+ * sockets; it returns effects for the daemon to carry out.
  *
  *   dialing ──opened: hello──► greeting ──hello──► ready ──closed──► (redial while the member is alive)
  *      └───────── too long ────────┴──► closed
@@ -19,22 +21,23 @@ interface Stream {
   /** The node that the transport has authenticated, if it can. */
   proven: NodeId | undefined;
   isReady: boolean;
-  /** The other end has greeted with this node's own id: see `namesakes.ts`. The stream never becomes ready. */
+  /** The other end has greeted with this node's own id (see `duplicate-self.ts`). The stream never becomes ready. */
   isNamesake: boolean;
-  /** Its frames are no longer read. */
+  /** This agent has rejected the stream, and ignores its frames. */
   isRefused: boolean;
-  /** Of a dial: where it went, and the rounds that it has been unanswered. */
+  /** The address that an outgoing stream was dialled at. */
   address?: string;
+  /** For how many calls of `onRound` an outgoing stream has been waiting for its greeting. */
   rounds?: number;
   readonly lanes: Lanes;
 }
 
-/** A refusal, by either end, delays the next dial as much as this many failed ones. */
+/** If either end rejects a stream, the next dial is delayed as if this many dials had failed. */
 const FAILURES_OF_REFUSED = 16;
 
-/** A dial gives up its place after so many rounds of marks, so that hung members do not delay the calls to others. */
+/** After this many rounds, a dial stops counting towards `dialsAtOnceMax`, so that hung members do not delay others. */
 const PLACE_ROUNDS = 2;
-/** Beyond this, the address that refused longest ago is forgotten. */
+/** The maximum size of `#refusing`. Beyond it, the oldest entry is dropped. */
 const REFUSING_MAX = 1024;
 
 /** This process, as its greeting introduces it. */
@@ -59,10 +62,11 @@ export class PeerStreams {
   readonly #failures = new Map<NodeId, number>();
   /** Members with a pending redial. Each has one timer, however often it is dialed meanwhile. */
   readonly #redialing = new Set<NodeId>();
-  /** Members whose dial waits for a free place, in the order of their arrival. */
+  /** The members that are waiting to be dialled, because too many dials are in progress. */
   readonly #waiting = new Set<NodeId>();
+  /** The addresses whose last dial ended with "connection refused". */
   readonly #refusing = new Set<string>();
-  /** The result of `reachable`, until a stream becomes ready or ends. */
+  /** Caches the result of `reachable` until a stream becomes ready or closes. */
   #reachable: readonly NodeId[] | undefined;
   #opened = 0;
 
@@ -106,14 +110,15 @@ export class PeerStreams {
   }
 
   /**
-   * Dials all missing streams without a pause. A member has returned from the dead, so the path to others may work again, too.
+   * Dials all missing streams without waiting for their backoff. It is called when a dead member returns, because the
+   * network path to other members may be working again too.
    */
   redialAll(): Effect[] {
     this.#failures.clear();
     return this.#dial(this.#wanted.keys());
   }
 
-  /** Call it with each round of marks. */
+  /** Ages the pending dials, and starts waiting ones. Must be called every `markEveryMs`. */
   onRound(): Effect[] {
     for (const stream of this.#unanswered()) stream.rounds = (stream.rounds ?? 0) + 1;
     return this.#dial([]);
@@ -145,7 +150,7 @@ export class PeerStreams {
     return stream?.isReady === true ? stream.node : undefined;
   }
 
-  /** Handles a greeting. Returns the node if the stream is ready now, or the reason why it was refused and closed. */
+  /** Handles a greeting. Returns the node if the stream is now ready, or the reason why it was rejected and closed. */
   onHello(
     id: StreamId,
     hello: Extract<Frame, { kind: "hello" }>,
@@ -167,8 +172,8 @@ export class PeerStreams {
   }
 
   /**
-   * Stops reading from a stream and sends the reason. The other end then closes the stream: if we closed it, the reason
-   * might get lost. If it stays open, it is closed like a stream without a greeting.
+   * Stops reading from a stream, and sends the reason. Closing is left to the other end, because the reason might be
+   * lost if this end closed first. If the other end does not close the stream, it times out.
    */
   refuse(id: StreamId, why: Uint8Array): Effect[] {
     const stream = this.#streams.get(id);
@@ -188,7 +193,7 @@ export class PeerStreams {
     return this.#streams.get(id)?.isRefused === true;
   }
 
-  /** The other end has refused us, and would do so on a new stream as well. */
+  /** Closes a stream that the other end has rejected, and delays the next dial, which would be rejected too. */
   onRefused(id: StreamId, reason: string): Effect[] {
     const stream = this.#streams.get(id);
     if (stream !== undefined) this.#postpone(stream);
@@ -199,7 +204,7 @@ export class PeerStreams {
     return this.#streams.has(id) ? [{ kind: "close-stream", stream: id, reason }] : [];
   }
 
-  /** Closes a stream that the other end opened. The end that dialed waits, so that it reads everything. */
+  /** Closes a stream only if the other end opened it. The dialling end waits for that, so that it reads all frames. */
   closeAccepted(id: StreamId, reason: string): Effect[] {
     return this.#streams.get(id)?.direction === "in" ? this.close(id, reason) : [];
   }
@@ -220,7 +225,8 @@ export class PeerStreams {
     }
     const failures = this.#failures.get(node) ?? 0;
     this.#failures.set(node, failures + 1);
-    // Reported once per outage: the stream broke, and the first redial found nothing listening.
+    // Tell the failure detector once per outage, when the stream has broken and the first redial finds nothing
+    // listening.
     const lost: Effect[] = isRefused && failures === 1 ? [{ kind: "unreachable", node }] : [];
     if (this.#redialing.has(node)) return { effects: [...lost, ...next], node };
     this.#redialing.add(node);
@@ -237,12 +243,12 @@ export class PeerStreams {
     return { effects: leaving(stream), caughtUp: hasCaughtUp ? stream.node : undefined };
   }
 
-  /** Whether the member's queue is so long that more frames would only arrive later. */
+  /** Whether the member's send queue has overflowed, so that no more changes are queued for it. */
   isLagging(node: NodeId): boolean {
     return this.#streamTo(node)?.lanes.isLagging === true;
   }
 
-  /** Whether the host at this address has answered the last dial by saying that no agent listens. */
+  /** Whether the last dial to this address was refused, which suggests that no agent is listening there. */
   hasRefused(address: string): boolean {
     return this.#refusing.has(address);
   }
@@ -252,8 +258,8 @@ export class PeerStreams {
   }
 
   /**
-   * Sends on the best stream to the node. Does nothing without a stream or with a full lane: anti-entropy makes up for
-   * it.
+   * Sends a frame to the node. The frame is dropped if there is no stream or its queue (lane) is full. That is safe,
+   * because the periodic comparison of versions recovers lost changes.
    */
   send(node: NodeId, lane: Lane, bytes: Uint8Array, isSequel = false): Effect[] {
     const stream = this.#streamTo(node);
@@ -264,7 +270,9 @@ export class PeerStreams {
     return leaving(stream);
   }
 
-  /** Sends heads to a lagging member, unless some are waiting already. */
+  /**
+   * Sends a `heads` frame (the latest version numbers) in place of changes, unless control frames are already queued.
+   */
   sendHeads(node: NodeId, bytes: Uint8Array): Effect[] {
     return this.#streamTo(node)?.lanes.isIdle("control") === true ? this.send(node, "control", bytes) : [];
   }
@@ -290,8 +298,8 @@ export class PeerStreams {
   }
 
   /**
-   * Queues these members, and fills the free places. On a busy host, dozens of handshakes that share the processor would all run
-   * out of time together, and so would their repetitions.
+   * Queues these members, and starts as many dials as `dialsAtOnceMax` allows. Without the limit, dozens of TLS
+   * handshakes on a busy host would compete for the CPU and all time out together, and so would their retries.
    */
   #dial(nodes: Iterable<NodeId>): Effect[] {
     for (const node of nodes) if (this.#wanted.has(node) && !this.#dialed.has(node)) this.#waiting.add(node);
@@ -299,7 +307,8 @@ export class PeerStreams {
     const unanswered = this.#unanswered().filter(({ rounds = 0 }) => rounds < PLACE_ROUNDS);
     const free = Math.max(0, this.#config.dialsAtOnceMax - unanswered.length);
     if (free === 0) return [];
-    // Members that have dialed us can wait longest. Among the others, those that did not answer before come last.
+    // Members that have already dialled this agent come last. Among the rest, those with the fewest failures come
+    // first.
     const reachable = new Set(this.reachable());
     const rank = (node: NodeId): number => (reachable.has(node) ? Number.MAX_VALUE : (this.#failures.get(node) ?? 0));
     const next = [...this.#waiting].sort((a, b) => rank(a) - rank(b)).slice(0, free);
@@ -338,7 +347,7 @@ export class PeerStreams {
     if (node !== undefined && direction === "out") this.#failures.set(node, FAILURES_OF_REFUSED);
   }
 
-  /** The other end may hang, or not be a member at all. Without a timeout, it would never be dialed again. */
+  /** Sets the greeting timeout. Without it, an address that hangs or is not a member would never be dialled again. */
   #awaitGreeting(stream: StreamId, afterMs = this.#config.greetingTimeoutMs): Effect {
     return { kind: "wake", afterMs, timer: { kind: "greeting", stream } };
   }

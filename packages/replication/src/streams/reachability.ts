@@ -1,11 +1,13 @@
 /**
- * Finds live members that no other member has a stream to: they answer datagrams, but their certificate has expired or
- * a port is closed. No member knows what they hold, so they delay forgetting tombstones like dead members, and are
- * evicted like those. The fault may also be our own. So a member without a stream to a live one asks the others in
- * turn:
+ * Finds live members that no other member has a replication stream to. Such a member responds to probes, but its
+ * certificate has expired or a port is blocked. Nobody knows which deletions it has received, so it keeps the cluster
+ * from purging tombstones, and is eventually evicted like a dead member.
  *
- *   reach-want ──►    do you have streams to these nodes?
- *   ◄── reach         to these yes, to those no
+ * The fault could also be on this member's side, so it asks its peers in turn about each live member that it has no
+ * stream to:
+ *
+ *   reach-want ──►    lists the nodes in question
+ *   ◄── reach         says to which of them the peer has a stream, and to which it has none
  */
 import type { NodeId } from "@patina/base";
 import { encodeFrame, type Frame } from "@patina/gossip";
@@ -25,8 +27,8 @@ export class Reachability {
   }
 
   /**
-   * Live members that neither we nor any peer has a stream to. Empty if this member reaches no peer, since it cannot
-   * tell.
+   * The live members to which neither this member nor any peer that has responded has a stream. The result is empty if
+   * this member has no streams at all, because it then cannot tell.
    */
   unreached(up: readonly NodeId[]): NodeId[] {
     if (this.#streams.reachable().length === 0) return [];

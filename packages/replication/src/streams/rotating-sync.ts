@@ -1,10 +1,10 @@
 /**
- * Rotating sync for large clusters. No member has streams to all others, but tombstones can be forgotten only once
- * every member has reported what it holds. So each member syncs with those it keeps no stream to, one at a time: it
- * opens a stream, both compare, and the stream is closed when the next turn is due. Members start at different places
- * in the order of node ids, which spreads the load.
+ * Lets a member of a large cluster compare its data with every other member from time to time. No member has streams to
+ * all others there, but tombstones can be purged only once every member has reported what it holds. Each member
+ * therefore opens a temporary stream to one further member at a time, and closes it when the next turn is due. Members
+ * go through the node ids starting from their own, which spreads the load.
  *
- * Each turn costs both ends a TLS handshake, so members hurry only while tombstones pile up.
+ * Each turn costs both ends a TLS handshake, so turns are frequent only while tombstones are piling up (`isHurried`).
  */
 import { must, type NodeId, type Now } from "@patina/base";
 import type { Member } from "@patina/membership";
@@ -12,7 +12,9 @@ import type { AgentConfig } from "../config.js";
 import type { PeerStreams } from "./peer-streams.js";
 import type { Effect } from "../protocol.js";
 
-/** Without a hurry, a member reaches all others so many times in the life of a tombstone. Two such circles make a version stable. */
+/**
+ * At the normal pace, a member visits all others this many times per `tombstoneTtlMs`. Purging needs two such cycles.
+ */
 const CIRCLES_PER_TOMBSTONE = 4;
 
 export class RotatingSync {
@@ -44,6 +46,7 @@ export class RotatingSync {
     if (sinceMs < tombstoneTtlMs / CIRCLES_PER_TOMBSTONE / up.size && !this.#isHurried()) return [];
     const ended = this.end(keepsStreamTo);
     const reachable = new Set(this.#streams.reachable());
+    // Choose the next higher node id without a stream, and wrap around to the lowest.
     let [first, next]: (NodeId | undefined)[] = [];
     for (const node of up.keys()) {
       if (keepsStreamTo(node) || reachable.has(node)) continue;

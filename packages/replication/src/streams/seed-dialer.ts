@@ -1,7 +1,7 @@
 /**
- * Dials seeds and known addresses while no other member is reachable. Members normally find each other by datagrams. A
- * member without any answer may be cut off, or refused by all others for a reason that only a stream reports: see
- * `self-conflict.ts`.
+ * Opens streams to the seeds and other known addresses, one at a time, while this agent can reach no other member.
+ * Members normally find each other by datagrams. However, the others ignore the datagrams of a process whose node id is
+ * used by a later process, and can tell it so only on a stream (see `superseded-state.ts`).
  */
 import type { Now } from "@patina/base";
 import type { Member } from "@patina/membership";

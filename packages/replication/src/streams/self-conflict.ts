@@ -1,14 +1,14 @@
 /**
- * Detects that this process has been superseded by a later one with the same node id. Other members that know the later
- * process say so on every stream, and refuse this one:
+ * Tracks whether this process has been superseded by a later process with the same node id, such as one that runs from
+ * a copy of its disk. Members that know the later process reject this one's streams, and say why. A superseded process
+ * accepts no writes, and is not ready.
  *
- *   valid ──told: a later process runs──► contested ──told again after `supersededAfterMs`──► superseded, until the other ends
- *     └──────── told: a later process ran and is gone ◄──────┴───────────────────────┘
- *                                     └──► the driver restarts this process with a higher boot number
+ *   valid ──report: a later process is running──► contested ──same report after `supersededAfterMs`──► superseded
+ *   any state ──report: the later process is gone──► this process is restarted with a higher boot number
  *
- * The delay is needed because streams of a dead process look open for some seconds, and an old copy of its disk may
- * have been started meanwhile. A superseded process does not restart by itself, or two copies would take turns for
- * ever. It takes over again once the other process is gone.
+ * The delay is needed because a dead process's streams look open for some seconds, and this process may be its
+ * replacement, started from an old copy of its disk. A superseded process takes over only when the other is gone. If it
+ * restarted earlier to win the id back, the two would displace each other for ever.
  */
 import type { Now } from "@patina/base";
 import type { Start } from "@patina/gossip";
@@ -33,20 +33,21 @@ export class SelfConflict {
   }
 
   /**
-   * Whether another member has ever reported a later process. Then a missing answer does not mean that there are no
-   * other members.
+   * Whether any member has reported a later process. If so, a lack of responses does not mean that this agent is alone.
    */
   get isContested(): boolean {
     return this.#firstToldMs !== undefined;
   }
 
-  /** Another process with this node's id has announced its start on a stream. If it is later, there is nothing to wait for. */
+  /**
+   * Handles a direct stream from another process with this node's id. A later one supersedes this one without delay.
+   */
   onMet(other: Start, now: Now): AgentEvent[] {
     if (this.isCredible(other, now)) this.#firstToldMs ??= -Infinity;
     return this.onOutlived(other, true, now);
   }
 
-  /** A member reports a later start of this node: it is running (`isThere`), or was. */
+  /** Handles a member's report of a later process, which is either still running (`isThere`) or gone. */
   onOutlived(later: Start, isThere: boolean, now: Now): AgentEvent[] {
     if (!this.isCredible(later, now)) return [];
     const { monotonicMs } = now;
@@ -60,8 +61,8 @@ export class SelfConflict {
   }
 
   /**
-   * Whether this is a later start. Starts from the future are ignored: with a boot number above such a start, the other members
-   * would refuse this node for good.
+   * Whether `start` is later than this process's start, but not in the future. If this node restarted with a boot
+   * number above one from the future, the other members would reject it permanently.
    */
   isCredible(start: Start, { wallMs }: Now): boolean {
     return isLater(start, this.#self) && start.boot <= wallMs + this.#config.membership.bootAheadMs;

@@ -1,6 +1,7 @@
 /**
- * Creates a cluster's certificate authority and its members' certificates (P-256). Only signers need this at run time, so the
- * library for it is only loaded on use.
+ * Creates a cluster's certificate authority (CA), and issues P-256 certificates for its members and API clients. The
+ * operator holds the main CA. A cluster can have a second CA for its signers, the workers that issue certificates to
+ * enrolling hosts. No other agent issues certificates, so the X.509 library is loaded only on first use.
  */
 import { createPrivateKey, KeyObject, webcrypto, type X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
@@ -26,7 +27,7 @@ export interface KeyPair {
 }
 
 export interface Validity {
-  /** Unix ms. */
+  /** Both times are in Unix milliseconds. */
   readonly fromMs: number;
   readonly untilMs: number;
 }
@@ -38,7 +39,7 @@ export interface Authority extends KeyPair {
 const CURVE = { name: "ECDSA", namedCurve: "P-256" } as const;
 const SIGNATURE = { ...CURVE, hash: "SHA-256" } as const;
 
-/** `serial`: 32 hex digits that no other certificate has. */
+/** Creates a self-signed CA. `serial` must be 32 hex digits that no other certificate uses. */
 export async function createAuthority(
   cluster: string,
   validity: Validity,
@@ -68,13 +69,16 @@ export async function createAuthority(
   return { cluster, certificate: pemOf(certificate), key: exportKey(keys.privateKey) };
 }
 
-/** The signers' authority is one file with certificate and key, so that both are replaced together. Throws like `openAuthority`. */
+/**
+ * Opens the signers' CA, whose certificate and key share one file so that they are replaced together. Throws like
+ * `openAuthority`.
+ */
 export function openAuthorityFile(pem: string, source: string): Authority {
   const keyAt = pem.indexOf("-----BEGIN PRIVATE KEY-----");
   return openAuthority({ certificate: pem.slice(0, keyAt), key: pem.slice(keyAt) }, source);
 }
 
-/** Throws `config-invalid` if the certificate is not an authority's, or the key does not belong to it. */
+/** Validates a CA. Throws `config-invalid` if the certificate is not a cluster's CA, or the key does not match it. */
 export function openAuthority({ certificate, key }: KeyPair, source: string): Authority {
   const hint = "Name a directory that `patina tls ca` has made.";
   let parsed: X509Certificate;
@@ -93,11 +97,14 @@ export function openAuthority({ certificate, key }: KeyPair, source: string): Au
 
 interface NamedMember extends Omit<MemberName, "cluster"> {
   readonly hosts?: readonly string[];
-  /** Hosts may send it their join tokens. */
+  /** Marks the member as a signer, to which enrolling hosts may send their join tokens. */
   readonly isSigner?: boolean | undefined;
 }
 
-/** Issues a certificate for one member, valid at both ends of a stream. HTTPS clients look for one of its `hosts`: names or addresses, or for the cluster's shared name. */
+/**
+ * Issues a member's key and certificate, which is valid for both ends of a stream. HTTPS clients accept it for the
+ * names and addresses in `hosts`, and for the cluster's shared host name.
+ */
 export async function issueCertificate(
   authority: Authority,
   member: NamedMember,
@@ -127,11 +134,12 @@ export async function createMemberKey(): Promise<string> {
 function subjectOf({ cluster }: Authority, { role, node, hosts = [], isSigner }: NamedMember): Subject {
   const uris = [memberUri({ cluster, role, node }), ...(isSigner === true ? [signerMark(cluster)] : [])];
   const shared = sharedNameOf(cluster);
-  // It comes last, since hosts call a signer by its first name, and agents of 0.2.0 do not answer to this one.
+  // The shared name must come last. Hosts contact a signer under the first name in its certificate, and agents of 0.2.0
+  // do not accept requests for the shared one.
   return { uris, hosts: [...hosts.filter((host) => host !== shared), shared], label: node.slice(0, 8), isServer: true };
 }
 
-/** Issues a certificate for a person or program that calls the HTTP API. Members refuse it on their streams. */
+/** Issues a certificate for a client of the HTTP API. It is not accepted on replication streams. */
 export async function issueClientCertificate(
   authority: Authority,
   client: Omit<ClientName, "cluster">,
@@ -204,7 +212,7 @@ async function library(): Promise<typeof X509> {
   return import("@peculiar/x509");
 }
 
-/** A serial number has to be positive, so its first bit is clear. */
+/** Replaces the first hex digit to clear the top bit, because a serial number must be positive. */
 function serialOf(hex: string): string {
   return `4${hex.slice(1)}`;
 }

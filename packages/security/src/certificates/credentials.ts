@@ -1,35 +1,45 @@
-/** A node's credentials: its certificate and key, and the authorities that it trusts. */
+/**
+ * Parses and validates a node's TLS credentials: its certificate, its private key, and the certificate authorities
+ * (CAs) that it trusts. They come from the files that the `gossip.tls` settings name, and each error says which of
+ * these is wrong.
+ */
 import { createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { AppError, messageOf } from "@patina/base";
 import { isSignersAuthority, type MemberName, memberNameOf } from "./member-name.js";
 import { parseCertificate } from "./parse-certificate.js";
 
-/** PEM texts. There may be several authorities: the old one and the new one during a replacement. */
+/**
+ * The contents of the three PEM files. `ca` may hold several CAs, such as the old and the new one during a rotation.
+ */
 export interface CredentialTexts {
   readonly ca: string;
   readonly certificate: string;
   readonly key: string;
 }
 
-/** Plain data, so that it can be passed to another thread. */
+/** Validated credentials. They are plain data, so that they can be passed to another thread. */
 export interface Credentials extends CredentialTexts {
   readonly self: MemberName;
-  /** The certificate is from a signer, so the agent renews it itself. */
+  /** The certificate was issued by a signer (a worker that enrols hosts), so the agent renews it automatically. */
   readonly isEnrolled: boolean;
-  /** When the certificate becomes valid; Unix ms. */
+  /** When the certificate becomes valid, in Unix milliseconds. */
   readonly validFromMs: number;
-  /** When the certificate expires, and when the first of the authorities does; Unix ms. */
+  /** When the certificate expires, in Unix milliseconds. */
   readonly expiresMs: number;
+  /** The earliest expiry of any trusted CA. */
   readonly authorityExpiresMs: number;
 }
 
-/** OpenSSL's name for P-256. Requests are signed with ES256, so with another key a region could publish nothing. */
+/**
+ * OpenSSL's name for P-256. Requests to routers are signed with ES256, so a region could not publish with any other
+ * curve.
+ */
 const CURVE = "prime256v1";
 
 /**
- * Throws `config-invalid` with the problem: no certificate, a key of another curve, a key of another certificate, no member's
- * name, or no signature by an authority in `ca`. A certificate that has expired, or is not valid yet, is accepted: its node
- * runs alone until the certificate is valid.
+ * Throws `config-invalid` unless the certificate uses P-256, matches the key, names a member, and is signed by a CA in
+ * `ca`. A certificate that has expired or is not valid yet is accepted, and its node runs without peers until it has a
+ * valid one.
  */
 export function parseCredentials(texts: CredentialTexts): Credentials {
   const authorities = authoritiesIn(texts);
@@ -64,17 +74,17 @@ export function authoritiesIn({ ca }: Pick<CredentialTexts, "ca">): X509Certific
   return certificatesIn(ca, "ca");
 }
 
-/** Unix ms. */
+/** When the certificate expires, in Unix milliseconds. */
 export function expiryOf(certificate: X509Certificate): number {
   return Date.parse(certificate.validTo);
 }
 
-/** The SHA-256 of each authority's certificate, as `openssl x509 -fingerprint -sha256` prints it. Throws `config-invalid`. */
+/** The SHA-256 of each CA's certificate, as `openssl x509 -fingerprint -sha256` prints it. Throws `config-invalid`. */
 export function fingerprintsOf(ca: string): string[] {
   return certificatesIn(ca, "ca").map(({ fingerprint256 }) => fingerprint256);
 }
 
-/** The fingerprint of the trusted authority behind the certificate, which may have signed it through a signer. */
+/** The fingerprint of the trusted CA that signed the certificate, either directly or through its chain. */
 export function authorityOf({ ca, certificate }: CredentialTexts): string | undefined {
   const chain = certificatesIn(certificate, "cert");
   return authoritiesIn({ ca }).find((it) => chain.some((link) => link.checkIssued(it) && link.verify(it.publicKey)))

@@ -1,14 +1,16 @@
 /**
- * The member that a certificate belongs to: one URI in its subject alternative names.
+ * Builds and parses the identity in a Patina certificate, which is one URI among its subject alternative names:
  *
- *   patina://<cluster>/<role>/<node id>   a member           patina://<cluster>   the cluster's authority
- *   patina://<cluster>/client/<right>/<name>   a person or program that may call the HTTP API, and is no member
- *   patina://<cluster>/signers   the authority of the cluster's signers, which counts for regional members only
+ *   patina://<cluster>/<role>/<node id>             a member of the cluster
+ *   patina://<cluster>/client/<permission>/<name>   a client of the HTTP API
+ *   patina://<cluster>                              the cluster's certificate authority (CA)
+ *   patina://<cluster>/signers                      the signers' CA, which is valid only for regional members
  *
- * A signer's own certificate has a second URI, `patina-signer://<cluster>`, which earlier releases ignore.
+ * A signer is a worker that issues certificates to enrolling hosts. Its own certificate has a second URI,
+ * `patina-signer://<cluster>`, which earlier releases ignore.
  *
- * The URI names the cluster without its generation, because a restore opens a new generation and must not have to wait for new
- * certificates. The generation is compared in the greeting, and is part of every datagram's key.
+ * The URIs leave out the cluster's generation, because each restore starts a new generation and must not have to wait
+ * for new certificates. Instead, the generation is checked when a stream opens, and is part of every datagram's key.
  */
 import type { X509Certificate } from "node:crypto";
 import { isNodeId, type NodeId } from "@patina/base";
@@ -25,12 +27,12 @@ export function memberUri({ cluster, role, node }: MemberName): string {
   return `patina://${cluster}/${role}/${node}`;
 }
 
-/** The longest label of the DNS. */
+/** The maximum length of a DNS label. */
 const LABEL_CHARS_MAX = 63;
 
 /**
- * The host name that all members of a cluster have in their certificates, so that a client can change agents over TLS. It is one label:
- * a search domain completes it, and a Kubernetes Service can have it.
+ * The host name that all members of a cluster have in their certificates, so that a TLS client can switch between
+ * agents. It is a single DNS label, so it works with a search domain and as the name of a Kubernetes Service.
  */
 export function sharedNameOf(cluster: string): string {
   return `patina-${cluster}`.slice(0, LABEL_CHARS_MAX).replace(/-+$/, "");
@@ -55,10 +57,10 @@ export function memberNameOf(certificate: X509Certificate): MemberName | undefin
   return role === "regional" || role === "global" ? { cluster, role, node } : undefined;
 }
 
-/** A person or program with a certificate of its own. */
+/** The identity of an API client that has its own certificate. */
 export interface ClientName {
   readonly cluster: string;
-  /** What it may do at the agents of the cluster. */
+  /** The client's permission at the cluster's agents, such as `read`. */
   readonly right: string;
   readonly name: string;
 }
@@ -74,18 +76,18 @@ export function clientNameOf(certificate: X509Certificate): ClientName | undefin
   return cluster === undefined || right === undefined || name === undefined ? undefined : { cluster, right, name };
 }
 
-/** The cluster that an authority belongs to. */
+/** The cluster that a CA belongs to, or undefined if the certificate is not a Patina CA. */
 export function authorityClusterOf(certificate: X509Certificate): string | undefined {
   return certificate.ca ? /^patina:\/\/([^/]+)(\/signers)?$/.exec(patinaUriOf(certificate) ?? "")?.[1] : undefined;
 }
 
-/** True for the authority whose key the signers have, and false for one that only the operator has. */
+/** True for the signers' CA, and false for the CA whose key only the operator has. */
 export function isSignersAuthority(certificate: X509Certificate): boolean {
   const cluster = authorityClusterOf(certificate);
   return cluster !== undefined && patinaUriOf(certificate) === signersAuthorityUri(cluster);
 }
 
-/** True if the certificate says that its member is a signer. That counts only if the operator's authority has signed it. */
+/** Whether the certificate claims that its member is a signer. Trust that only if the operator's CA has signed it. */
 export function hasSignerMark(certificate: X509Certificate): boolean {
   const cluster = memberNameOf(certificate)?.cluster;
   return cluster !== undefined && namesOf(certificate).includes(`URI:${signerMark(cluster)}`);
@@ -98,13 +100,16 @@ export function hostNamesOf(certificate: X509Certificate): readonly string[] {
 
 function patinaUriOf(certificate: X509Certificate): string | undefined {
   const names = namesOf(certificate);
-  // Node quotes a name that contains a comma, since it would look like two names. Patina's names contain none.
+  // Node quotes a name that contains a comma, and splitting would turn it into two. Patina's own names have no commas.
   if (names.some((name) => name.includes('"'))) return undefined;
   const uris = names.filter((name) => name.startsWith("URI:patina://"));
   return uris.length === 1 ? uris[0]?.slice("URI:".length) : undefined;
 }
 
-/** For names that it cannot decode, Node 20 gives null although its types do not say so, and Node 24 throws. */
+/**
+ * Lists the subject alternative names. If they cannot be decoded, Node 20 returns null despite its types, and Node 24
+ * throws.
+ */
 function namesOf(certificate: X509Certificate): string[] {
   try {
     return certificate.subjectAltName?.split(", ") ?? [];

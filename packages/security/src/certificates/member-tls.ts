@@ -1,9 +1,10 @@
 /**
- * Authenticates both ends of a stream between members: TLS 1.3 with a certificate on each side. The certificate must be signed
- * by a trusted authority, and name our cluster, our role and, if we dial, the expected member.
+ * Authenticates both ends of a replication stream with mutual TLS 1.3. The peer's certificate must be signed by a
+ * trusted certificate authority (CA), and name the same cluster and role as this member's. On an outgoing stream, it
+ * must also name the member that was dialled.
  *
- * Sessions are never resumed, so every stream presents its certificate again. A certificate that has expired, or whose
- * authority is no longer trusted, can open no further stream.
+ * TLS sessions are never resumed, so the certificate is checked again for every stream. A peer therefore cannot open
+ * new streams once its certificate has expired or its CA is no longer trusted.
  */
 import { constants, X509Certificate } from "node:crypto";
 import type { ServerOptions } from "node:https";
@@ -13,18 +14,19 @@ import type { NodeId } from "@patina/base";
 import { authoritiesIn, type Credentials } from "./credentials.js";
 import { type MemberName, memberNameOf } from "./member-name.js";
 
+/** The reasons for rejecting a stream. */
 export type StreamRefusal =
   | "no-certificate"
-  /** Signed by an unknown authority, or by itself. */
+  /** The certificate is self-signed, or signed by an unknown CA. */
   | "untrusted"
   | "expired"
-  /** Issued for a later time, or one of the two clocks is behind. */
+  /** The certificate's validity starts in the future, possibly because a clock is wrong. */
   | "not-yet-valid"
-  /** TLS older than 1.3. */
+  /** The peer does not support TLS 1.3. */
   | "old-tls"
-  /** Of another cluster or role, or not a member's certificate. */
+  /** The certificate is for another cluster or role, or is not a member's. */
   | "foreign-member"
-  /** Another member than the one that we dialed. */
+  /** The certificate names a different member from the one that was dialled. */
   | "wrong-node"
   /** An operator has revoked the member's host. */
   | "revoked"
@@ -33,7 +35,7 @@ export type StreamRefusal =
 
 export type Authenticated = { readonly node: NodeId } | { readonly refused: StreamRefusal };
 
-/** Why the certificate of the member that we dialed is refused. */
+/** Aborts an outgoing handshake because the peer's certificate was rejected. */
 class RefusedError extends Error {
   readonly refused: StreamRefusal;
 
@@ -63,8 +65,8 @@ export class MemberTls {
   }
 
   /**
-   * Uses these credentials for new streams. True if the trusted authorities have changed: open streams may then have to be
-   * closed, see `isTrusted`.
+   * Uses these credentials for new streams. Returns true if the trusted CAs have changed, in which case the caller must
+   * check its open streams with `isTrusted`.
    */
   replace(credentials: Credentials): boolean {
     const { ca } = this.#credentials;
@@ -75,7 +77,7 @@ export class MemberTls {
     return true;
   }
 
-  /** Refuses these members from now on. Their open streams have to be closed, see `isRevoked`. */
+  /** Replaces the list of revoked members. The caller must close their open streams; see `isRevoked`. */
   shutOut(nodes: readonly NodeId[]): void {
     this.#revoked = new Set(nodes);
   }
@@ -85,8 +87,8 @@ export class MemberTls {
   }
 
   /**
-   * Whether an authority that is trusted now has signed this certificate. Removing an authority must also end the open streams of
-   * its members. False for a certificate signed by an intermediate one: a new handshake then checks the whole chain.
+   * Whether a currently trusted CA has signed this certificate directly. It is used to close open streams when their CA
+   * is removed. A certificate from an intermediate CA gives false, and the new handshake then checks its whole chain.
    */
   isTrusted(certificate: X509Certificate): boolean {
     return this.#authorities.some((it) => certificate.checkIssued(it) && certificate.verify(it.publicKey));
@@ -97,13 +99,13 @@ export class MemberTls {
     return { ...this.#context(), requestCert: true, rejectUnauthorized: true };
   }
 
-  /** The member at the other end. The socket's handshake is complete, so its chain has been verified. */
+  /** Identifies the member at the other end. The handshake must be complete, so that the chain has been verified. */
   authenticate(socket: Duplex): Authenticated {
     const certificate = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined;
     return this.#checkMember(certificate);
   }
 
-  /** Ends with an error, before a byte is sent, if another member answers, or none. */
+  /** Opens a connection. If the peer is not the expected member, the socket fails before any data is sent. */
   dial({ host, port, node }: Dial): TLSSocket {
     this.#dialContext ??= createSecureContext(this.#context());
     return connect({
@@ -137,7 +139,7 @@ function isSameClusterAndRole(self: MemberName, peer: MemberName): boolean {
   return peer.cluster === self.cluster && peer.role === self.role;
 }
 
-/** Why our listener refused the handshake. */
+/** Classifies a failed handshake at this member's listener. */
 export function refusalOf(thrown: NodeJS.ErrnoException, socket: TLSSocket): StreamRefusal {
   const code = String(socket.authorizationError ?? thrown.code);
   if (code.endsWith("CERT_HAS_EXPIRED")) return "expired";
@@ -147,7 +149,7 @@ export function refusalOf(thrown: NodeJS.ErrnoException, socket: TLSSocket): Str
   return isUnverified(socket) ? "untrusted" : "handshake-failed";
 }
 
-/** Why we refused the member that we dialed; undefined if the other end gave up. */
+/** Classifies a failed outgoing handshake. Returns undefined unless this end rejected the peer's certificate. */
 export function dialRefusalOf(thrown: Error, socket: TLSSocket | undefined): StreamRefusal | undefined {
   if (thrown instanceof RefusedError) return thrown.refused;
   return socket !== undefined && isUnverified(socket) ? refusalOf(thrown, socket) : undefined;

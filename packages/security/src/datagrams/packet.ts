@@ -1,10 +1,11 @@
 /**
- * The format of a sealed (encrypted) datagram:
+ * Encodes and decodes the header of a sealed (encrypted) membership datagram, for `sealer.ts`. The format is:
  *
  *   magic u8 · version u8 · key epoch u32 · cluster tag u32 · node 16 bytes · boot u64 · counter u64     (42 bytes, clear)
  *   ciphertext · tag 16 bytes                                               (AES-256-GCM, with the header as its AAD)
  *
- * The header names the key that opens the datagram. It reveals nothing that the addresses do not show as well.
+ * The receiver derives the decryption key from the header. The header is not encrypted, but reveals no more than the
+ * datagram's IP addresses do.
  */
 import { ByteReader, ByteWriter, type NodeId, NODE_ID_LENGTH } from "@patina/base";
 
@@ -14,14 +15,17 @@ export const HEADER_BYTES = 42;
 export const TAG_BYTES = 16;
 /** The bytes that sealing adds to a datagram. */
 export const SEAL_BYTES = HEADER_BYTES + TAG_BYTES;
-/** The largest sealed datagram that crosses every path without fragments. */
+/** The largest sealed datagram that can cross any network path without IP fragmentation. */
 export const PACKET_BYTES_MAX = 1200;
 
 export interface PacketHeader {
+  /** The number of the cluster key in the keyring. */
   readonly epoch: number;
   readonly clusterTag: number;
   readonly node: NodeId;
+  /** Identifies the current start of the sender's process. */
   readonly boot: number;
+  /** Increases with each datagram. It serves as the nonce, and reveals replays. */
   readonly counter: number;
 }
 

@@ -1,9 +1,10 @@
 /**
- * Remembers which counters of one sender have been seen: a sliding bitmap that ends at the greatest counter (RFC 4303 §3.4.3, RFC
- * 6479). Counters older than the window count as seen, because they are no longer recorded.
+ * Detects replayed datagrams from one sender. Each datagram carries a counter, and a sliding bitmap that ends at the
+ * greatest counter records which ones have been seen (RFC 4303 §3.4.3, RFC 6479). Counters that are older than the
+ * window are treated as replays, because there is no record of them.
  */
 
-/** A datagram is refused once one arrives that its sender sent this many datagrams later, to any member. */
+/** How far a datagram may be behind the sender's latest. The counter includes its datagrams to all other members. */
 export const REPLAY_WINDOW = 1024;
 
 const WORD_BITS = 32;
@@ -19,7 +20,10 @@ export class ReplayWindow {
     return (this.#word(counter) & bitOf(counter)) === 0;
   }
 
-  /** Records a fresh counter. A forged one could move the window past genuine datagrams. */
+  /**
+   * Records a counter. The datagram must be authentic, as a forged counter could move the window past genuine
+   * datagrams.
+   */
   accept(counter: number): void {
     if (counter > this.#greatest) this.#advance(counter);
     this.#seen[indexOf(counter)] = this.#word(counter) | bitOf(counter);

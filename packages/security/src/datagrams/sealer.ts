@@ -1,14 +1,17 @@
 /**
- * Seals (encrypts) this node's datagrams and opens those of other nodes, with AES-256-GCM.
+ * Seals (encrypts) the membership datagrams that this node sends, and opens (decrypts) those that it receives, with
+ * AES-256-GCM.
  *
- * Each sender has a separate key for each boot, derived from the cluster's key by HKDF-SHA256 (RFC 5869), and uses its datagram
- * counter as the nonce. So no two datagrams share key and nonce, however many are sent. With one shared key and random nonces,
- * a thousand nodes would reach NIST's limit (SP 800-38D §8.3) within days.
+ * Each sender has its own key for each start of its process (boot), derived from the cluster's key by HKDF-SHA256 (RFC
+ * 5869). It uses its datagram counter as the nonce, so no two datagrams ever share a key and a nonce. With one shared
+ * key and random nonces, a thousand nodes would reach NIST's limit (SP 800-38D §8.3) within days.
  *
- * A replayed datagram is refused as long as its sender is remembered. Two cases remain. Right after this node's own start, an
- * old datagram may be accepted once. And a datagram recorded on its way to another member may be accepted at any time, because
- * a seal proves the sender, not the receiver. Membership copes with both: it orders records by boot and incarnation, and
- * accepts as a sign of life only a datagram that names this member or answers its ping.
+ * Replayed datagrams are rejected as long as their sender is remembered. There are two exceptions, and the membership
+ * protocol tolerates both:
+ * - Just after this node starts, an old datagram may be accepted once. Membership orders records by boot and
+ *   incarnation, so old records lose.
+ * - A datagram that was captured on its way to another member may be accepted at any time, because a seal does not name
+ *   the receiver. Membership counts a datagram as a sign of life only if it names this member or answers its ping.
  */
 import { createCipheriv, createDecipheriv, createSecretKey, hkdfSync, type KeyObject } from "node:crypto";
 import { assert, ByteWriter, type ClusterId, clusterTag, must, type NodeId } from "@patina/base";
@@ -30,16 +33,15 @@ export interface SealerOptions {
   readonly node: NodeId;
   readonly boot: number;
   readonly keyring: Keyring;
-  /**
-   * The first counter, drawn at random: so not even two copies of one node's disk, started in the same millisecond, share a
-   * nonce.
-   */
+  /** A random initial counter, so that even two clones of a node that start in the same millisecond share no nonce. */
   readonly firstCounter: number;
-  /** Senders remembered. Must exceed the number of members, because replays of forgotten senders are accepted. */
+  /**
+   * How many senders are remembered. It must exceed the number of members, or replays of forgotten ones are accepted.
+   */
   readonly sendersMax: number;
   /**
-   * How far a sender's boot number (Unix ms) may be ahead of our clock, as in membership. A much greater one would make all
-   * later boots of that node look old.
+   * How far a sender's boot number (in Unix milliseconds) may be ahead of this clock, as in membership. Accepting a
+   * number far in the future would make all later starts of that node look like replays.
    */
   readonly bootAheadMs: number;
 }
@@ -48,8 +50,9 @@ export type DatagramRefusal =
   /** Not a sealed datagram: plaintext, random data or another version. */
   | "not-sealed"
   | "foreign-cluster"
+  /** The keyring has no key with the number (epoch) that the header names. */
   | "unknown-epoch"
-  /** Sealed with another key than the header names, or changed on the way. */
+  /** The datagram was encrypted with a different key than its header names, or was modified in transit. */
   | "forged"
   /** Seen before, or too old to be remembered. */
   | "replayed"
@@ -90,7 +93,10 @@ export class Sealer {
     this.#senders.forgetKeys();
   }
 
-  /** Refuses the datagrams of these nodes. They still have the cluster's key, with which they could claim another name. */
+  /**
+   * Replaces the list of revoked nodes, whose datagrams are rejected. These nodes still have the cluster's key, so they
+   * could get around this by claiming another node id.
+   */
   shutOut(nodes: readonly NodeId[]): void {
     this.#revoked = new Set(nodes);
   }
@@ -112,7 +118,7 @@ export class Sealer {
     return Buffer.concat([header, cipher.update(bytes), cipher.final(), cipher.getAuthTag()]);
   }
 
-  /** Returns the content the first time, otherwise the reason for the refusal. A refused datagram leaves no trace. */
+  /** Returns the decrypted content, or the reason for rejecting the datagram. A rejected datagram changes no state. */
   open(packet: Uint8Array, wallMs: number): OpenResult {
     const header = decodePacketHeader(packet);
     if (header === undefined) return { refused: "not-sealed" };
@@ -136,7 +142,8 @@ export class Sealer {
     if (this.#revoked.has(node)) return "revoked";
     if (boot > wallMs + bootAheadMs) return "boot-ahead";
     if (node === self && boot === ownBoot) return "reflected";
-    // A start that was accepted while this clock was ahead must not shut out the next one, whose number is lower.
+    // The remembered boot number may lie in the future, if it was accepted while this clock was ahead. It must not
+    // block the sender's next start, which has a lower number.
     if (sender === undefined || boot > sender.boot || sender.boot > wallMs + bootAheadMs) return undefined;
     return boot < sender.boot || !sender.window.isFresh(counter) ? "replayed" : undefined;
   }

@@ -1,6 +1,7 @@
 /**
- * Remembers the senders of authentic datagrams: their latest boot, its replay window and its keys. Forged datagrams add no
- * sender. If there are too many, the sender that has been silent for longest is forgotten.
+ * The state that `Sealer` keeps for each node that has sent it encrypted datagrams: the node's latest process start
+ * (boot), its replay window and its derived keys. Only authentic datagrams add a sender, so forged ones cannot fill the
+ * table. If it is full, the sender that has been silent for longest is forgotten.
  */
 import type { KeyObject } from "node:crypto";
 import type { NodeId } from "@patina/base";
@@ -9,7 +10,9 @@ import { ReplayWindow } from "./replay-window.js";
 export interface Sender {
   readonly boot: number;
   readonly window: ReplayWindow;
-  /** By epoch; at most as many as the keyring has. */
+  /**
+   * A cache of the sender's derived keys, by the number (epoch) of the cluster key. It is no larger than the keyring.
+   */
   readonly keys: Map<number, KeyObject>;
 }
 
@@ -29,7 +32,10 @@ export class Senders {
     return this.#byNode.get(node);
   }
 
-  /** Records an authentic datagram. Another boot starts over, because its counters are unrelated to the earlier ones. */
+  /**
+   * Records an authentic datagram. A different boot gets a new window, because its counters are unrelated to the old
+   * ones.
+   */
   heard(node: NodeId, boot: number, counter: number, epoch: number, key: KeyObject): void {
     const known = this.#byNode.get(node);
     const sender = known?.boot === boot ? known : { boot, window: new ReplayWindow(), keys: new Map() };

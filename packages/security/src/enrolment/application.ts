@@ -1,4 +1,8 @@
-/** What a host sends to enrol. It signs this with its new key, and so proves that it has the key. */
+/**
+ * Signs and verifies the request with which a new host enrols in a region. The host sends its join token, name and
+ * address to a signer, which is a worker that issues certificates. It signs the request with its newly created private
+ * key, to prove that it owns the key for which it wants a certificate.
+ */
 import { createHash, type KeyObject } from "node:crypto";
 import { AppError, type NodeId } from "@patina/base";
 import { z } from "zod";
@@ -18,7 +22,10 @@ export interface Application extends z.infer<typeof claims> {
   readonly node: NodeId;
 }
 
-/** An enrolled host's node follows from its key. So no host can ask for another's node, and signers need no records. */
+/**
+ * Derives an enrolled host's node id from its public key. No host can therefore request another host's id, and signers
+ * need not keep records of ids.
+ */
 export function nodeOfKey(publicKey: KeyObject): NodeId {
   const der = publicKey.export({ format: "der", type: "spki" });
   return createHash("sha256").update(der).digest("hex").slice(0, 32);
@@ -29,7 +36,7 @@ export async function signApplication(wanted: z.infer<typeof claims>, key: strin
   return signWithKey(TYPE, wanted, key);
 }
 
-/** Throws `bad-request`. */
+/** Verifies the request's signature and format, but not its join token. Throws `bad-request`. */
 export async function readApplication(text: string): Promise<Application> {
   const read = await readWithKey(TYPE, claims, text);
   if (read !== undefined) return { ...read.claims, publicKey: read.publicKey, node: nodeOfKey(read.publicKey) };

@@ -1,10 +1,16 @@
-/** Names, addresses and networks of hosts, in forms that can be compared. */
+/**
+ * Validates and normalises the names, addresses and networks of hosts that join a fleet. One address can be written in
+ * several ways, so addresses must be normalised before they are compared.
+ */
 import { BlockList, isIP } from "node:net";
 
+/** The syntax of the name under which a host joins, such as `iad-1`. */
 export const MACHINE_NAME = /^\w[\w.-]{0,62}$/;
 const HOST = /^[a-z0-9]([a-z0-9.-]{0,252}[a-z0-9])?$/i;
 
-/** The one spelling that HTTPS clients make of a name or an address; undefined if it is neither. */
+/**
+ * Normalises a host name or IP address in the same way as HTTPS clients do. Returns undefined if the text is neither.
+ */
 export function canonicalHost(text: string): string | undefined {
   const host = text.replace(/^\[(.*)\]$/, "$1").replace(/^::ffff:(?=\d+\.)/i, "");
   if (isIP(host) === 0 && !HOST.test(host)) return undefined;
@@ -12,7 +18,7 @@ export function canonicalHost(text: string): string | undefined {
   return URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, "") : undefined;
 }
 
-/** Such as `10.1.0.0/16`. */
+/** Whether the text is a network in CIDR notation, such as `10.1.0.0/16`. */
 export function isNetwork(text: string): boolean {
   const [, address = "", bits] = /^([^/%]+)\/(\d{1,3})$/.exec(text) ?? [];
   return isIP(address) !== 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128);

@@ -1,6 +1,7 @@
 /**
- * The token with which hosts enrol. The operator's authority signs it, so no agent can make one. It carries that authority's
- * public key, by which a host recognizes a signer before it sends the token.
+ * Creates and reads join tokens, which allow new hosts to enrol in a region. A token is signed by the operator's
+ * certificate authority (CA), so no agent can create one. It also contains the CA's public key. A host uses that key to
+ * authenticate the signer (the worker that will issue its certificate) before it sends the token.
  */
 import type { KeyObject } from "node:crypto";
 import { AppError } from "@patina/base";
@@ -12,24 +13,24 @@ import { readWithKey, signWithKey } from "./self-signed.js";
 const PREFIX = "patina_join_";
 const FORM = new RegExp(`^${PREFIX}([0-9a-f]{16})_(\\S+)$`);
 const TYPE = "patina-join";
-/** The last moment that a `Date` can show. */
+/** The latest time that a `Date` can represent. */
 const DATE_MS_MAX = 8.64e15;
 
-/** Strict, so that a limit which a later release adds is never ignored. */
+/** The token's claims. Unknown fields are rejected, so that a restriction added by a later release is never ignored. */
 const grant = z.strictObject({
   id: z.string().regex(/^[0-9a-f]{16}$/),
-  /** It becomes a part of paths on the host. */
+  /** The syntax is restricted, because the name becomes part of file paths on the host. */
   region: z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/),
-  /** Unix ms. */
+  /** When the token expires, in Unix milliseconds. */
   expiresMs: z.number().min(0).max(DATE_MS_MAX),
-  /** Hosts must be in one of these. Empty for any. */
+  /** The networks from which hosts may enrol. An empty list allows any network. */
   networks: z.array(z.string().refine(isNetwork)),
 });
 
 export type JoinGrant = z.infer<typeof grant>;
 
 export interface JoinToken extends JoinGrant {
-  /** Of the authority that has signed it. */
+  /** The public key of the CA that signed the token. */
   readonly authorityKey: KeyObject;
 }
 
@@ -37,12 +38,15 @@ export async function signJoinToken({ cluster, key }: Authority, granted: Omit<J
   return `${PREFIX}${granted.id}_${await signWithKey(TYPE, { ...granted, region: cluster }, key)}`;
 }
 
-/** Undefined for any other text than a join token. Checks no signature. */
+/** Returns the token's id without checking its signature, or undefined if the text is not a join token. */
 export function idInJoinToken(text: string): string | undefined {
   return FORM.exec(text)?.[1];
 }
 
-/** Says nothing about whose authority has signed it. Throws `join-token-refused`. */
+/**
+ * Verifies a token against the key that it contains. The caller must still check that this key belongs to a trusted CA.
+ * Throws `join-token-refused`.
+ */
 export async function readJoinToken(text: string): Promise<JoinToken> {
   const [, id, signed = ""] = FORM.exec(text) ?? [];
   const read = await readWithKey(TYPE, grant, signed);

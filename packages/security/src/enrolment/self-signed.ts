@@ -1,4 +1,8 @@
-/** A JWS (RFC 7515) that carries the public key of its signature. The reader decides whether it trusts that key. */
+/**
+ * Signs and verifies a JSON Web Signature (RFC 7515) that includes the signer's public key. Join tokens and enrolment
+ * requests use this format. A valid signature proves only that the author has the matching private key, so the caller
+ * must decide whether it trusts that key.
+ */
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { CompactSign } from "jose/jws/compact/sign";
@@ -17,7 +21,7 @@ export async function signWithKey(type: string, claims: object, key: string): Pr
     .sign(createPrivateKey(key));
 }
 
-/** Undefined for any text that `signWithKey` has not made for this type and schema. */
+/** Returns the claims and the signer's key, or undefined if the signature, the type or the claims are invalid. */
 export async function readWithKey<T>(
   type: string,
   schema: z.ZodType<T>,
@@ -29,6 +33,6 @@ export async function readWithKey<T>(
     if (protectedHeader.typ !== type) return undefined;
     return { claims: schema.parse(JSON.parse(new TextDecoder().decode(payload))), publicKey };
   } catch {
-    return undefined; // The libraries' reasons would not help whoever has copied half a token.
+    return undefined; // The libraries' error messages would not help a user who has copied half a token.
   }
 }

@@ -1,6 +1,7 @@
 /**
- * The four files of a secured member. They are read together and checked against each other, because a renewal replaces them
- * one by one. Files that do not match yet are an error, and the caller keeps the previous ones.
+ * Reads the four files that secure a member's gossip: the trusted CAs, its certificate, its private key, and the
+ * keyring that encrypts datagrams. The files are read together and checked against each other, because a renewal may
+ * replace them one by one. If they do not match yet, reading fails, and the caller keeps using the previous ones.
  */
 import { readFile, stat } from "node:fs/promises";
 import { AppError, messageOf } from "@patina/base";
@@ -17,7 +18,7 @@ export interface SecurityPaths {
   readonly keyring: string;
 }
 
-/** Plain data, so that it can be passed to another thread. */
+/** The parsed files. They are plain data, so that they can be passed to another thread. */
 export interface Security {
   readonly credentials: Credentials;
   readonly keyring: Keyring;
@@ -32,8 +33,8 @@ const FILE_BYTES_MAX = 1 << 20;
 const FORBIDDEN_MODE = 0o027;
 
 /**
- * Computes for some milliseconds. Throws `config-invalid` if a file is unreadable, open to others, invalid, or for another
- * cluster or role.
+ * Reads and validates all four files, which takes a few milliseconds of CPU time. Throws `config-invalid` if a file is
+ * unreadable, invalid or for another cluster or role, or if other users can access a secret.
  */
 export async function readSecurity(paths: SecurityPaths, cluster: string, role: Role): Promise<Security> {
   const [ca, certificate, key, keyring] = await Promise.all([
@@ -54,14 +55,17 @@ export async function readSecurity(paths: SecurityPaths, cluster: string, role: 
   return { credentials, keyring: parseKeyring(keyring, paths.keyring) };
 }
 
-/** Changes if one of the files is written, replaced or gets other permissions. Throws `config-invalid`. */
+/**
+ * Returns a string that changes when any of the files is written, replaced or given new permissions. Throws
+ * `config-invalid`.
+ */
 export async function securityFingerprint({ ca, cert, key, keyring }: SecurityPaths): Promise<string> {
   const markOf = async (path: string): Promise<string> => fileMark(path);
   const marks = [ca, cert, key, keyring].map(async (path) => orThrowInvalid(path, markOf(path)));
   return (await Promise.all(marks)).join(" ");
 }
 
-/** Reads a file that must not be open to others. Also used by the command line. Throws `config-invalid`. */
+/** Reads a file that other users must not be able to access. The command line uses it too. Throws `config-invalid`. */
 export async function readSecret(path: string, what: string): Promise<string> {
   return readText(path, what, FORBIDDEN_MODE);
 }

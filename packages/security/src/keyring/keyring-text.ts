@@ -1,4 +1,8 @@
-/** The file format of a keyring: JSON, with the keys in base64. */
+/**
+ * Parses and formats the keyring file, which holds the keys that encrypt a cluster's datagrams. The file is JSON. Each
+ * key has a number (its epoch) and is written in base64, and `primary` is the epoch of the key in use. `keyring.ts`
+ * explains how keys are rotated.
+ */
 import { AppError } from "@patina/base";
 import { parseJsonText } from "@patina/system";
 import { z } from "zod";
@@ -19,18 +23,18 @@ const document = z
   .refine(({ keys }) => new Set(keys.map((key) => key.epoch)).size === keys.length, "two keys have the same epoch")
   .refine(({ primary, keys }) => keys.some((key) => key.epoch === primary), "the primary key is missing");
 
-/** Throws `config-invalid`, which names `source`. */
+/** Throws `config-invalid` for invalid text. `source` is the file name to use in the message. */
 export function parseKeyring(text: string, source: string): Keyring {
   const parsed = document.safeParse(parseJsonText(text, source, "config-invalid"));
-  if (!parsed.success)
-    throw invalid(
-      source,
-      parsed.error.issues
-        .map(({ path, message }) => (path.length === 0 ? message : `${path.join(".")}: ${message}`))
-        .join("; "),
+  if (!parsed.success) {
+    const problems = parsed.error.issues.map(({ path, message }) =>
+      path.length === 0 ? message : `${path.join(".")}: ${message}`,
     );
+    throw invalid(source, problems.join("; "));
+  }
   const { primary, last } = parsed.data;
   const keys = parsed.data.keys.map((it) => ({ epoch: it.epoch, key: new Uint8Array(Buffer.from(it.key, "base64")) }));
+  // An operator cancels a rotation by deleting the new key. `last` then keeps that key's epoch from being reused.
   const wasCancelled = last !== undefined && last > newestEpoch({ primary, keys });
   return { primary, keys, ...(wasCancelled ? { last } : {}) };
 }

@@ -1,25 +1,30 @@
 /**
- * The cluster's keys: several are accepted, and the primary one seals. A key is replaced in three steps. Each step must be
- * finished on every member before the next begins, so that no member receives a datagram whose key it lacks:
+ * The shared keys that encrypt a cluster's datagrams, and their rotation. Each key has a number, its epoch. A member
+ * accepts all keys in its keyring, but encrypts only with the primary one.
  *
- *   install   a new key is accepted        use   it seals        remove   the old ones are deleted
+ * A rotation has three steps. Each must finish on every member before the next begins, so that no member receives a
+ * datagram that it cannot decrypt:
  *
- * An operator may cancel an installed key by deleting it from the file. Some member may still have it, so its epoch must not be
- * reused: while an installed key waits to be used, the file also has the `last` epoch. (The previous release does not read such
- * a file.)
+ *   install   add a new key, which is accepted from then on
+ *   use       make the new key the primary one
+ *   remove    delete the old keys
+ *
+ * An operator can cancel a rotation by deleting the installed key from the file. Some members may still have that key,
+ * so its epoch must not be reused. While an installed key is unused, the file therefore also records its epoch as
+ * `last`. Releases from before that field was added cannot read such a file.
  */
 import { AppError } from "@patina/base";
 
 export const KEY_BYTES = 32;
-/** Keys in a ring: the one in use, the next one, and one left over. */
+/** A keyring has room for the key in use, the next key, and one old key. */
 export const KEYS_MAX = 3;
 
 /** Plain data, so that it can be passed to another thread. */
 export interface Keyring {
-  /** The epoch of the key that seals. */
+  /** The epoch of the key that is used for encryption. */
   readonly primary: number;
   readonly keys: readonly { readonly epoch: number; readonly key: Uint8Array }[];
-  /** The greatest epoch ever installed, if its key was cancelled. It is not used for another key. */
+  /** The greatest epoch ever installed, if its key was cancelled. */
   readonly last?: number;
 }
 
@@ -40,7 +45,7 @@ export function lastEpoch(ring: Keyring): number {
   return Math.max(ring.last ?? 0, newestEpoch(ring));
 }
 
-/** Accepts a new key. Throws `bad-request` if an earlier one is not in use yet, or the ring is full. */
+/** Adds a new key. Throws `bad-request` if the previously installed key is not in use yet, or the keyring is full. */
 export function installKey(ring: Keyring, key: Uint8Array): Keyring {
   if (newestEpoch(ring) !== ring.primary) {
     throw new AppError("bad-request", `the key of epoch ${newestEpoch(ring)} is installed and not used yet`, {
@@ -53,7 +58,7 @@ export function installKey(ring: Keyring, key: Uint8Array): Keyring {
   return { primary: ring.primary, keys: [...ring.keys, { epoch: lastEpoch(ring) + 1, key }] };
 }
 
-/** Seals with the newest key. Throws `bad-request` if that is already so. */
+/** Makes the newest key the primary one. Throws `bad-request` if it already is. */
 export function useNewestKey(ring: Keyring): Keyring {
   const newest = newestEpoch(ring);
   if (newest === ring.primary) {
@@ -64,7 +69,9 @@ export function useNewestKey(ring: Keyring): Keyring {
   return { ...ring, primary: newest };
 }
 
-/** True if `ring` is from an earlier step of the rotations than `other`. */
+/**
+ * Whether `ring` is at an earlier rotation step than `other`. It compares what `install`, `use` and `remove` change.
+ */
 export function isEarlierRing(ring: Keyring, other: Keyring): boolean {
   const ahead =
     lastEpoch(ring) - lastEpoch(other) || ring.primary - other.primary || other.keys.length - ring.keys.length;

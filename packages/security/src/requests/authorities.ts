@@ -1,10 +1,10 @@
 /**
- * The certificate authorities of other clusters, as PEM files in one directory: `iad.crt` has those of region iad, like that
- * region's `ca.crt`. The directory is read repeatedly, so a region is accepted once its file is copied there, and no longer
- * once the file is removed.
+ * Reads the certificate authorities (CAs) of other clusters, which an agent needs to verify their requests. They are
+ * PEM files in one directory: for example, `iad.crt` is a copy of the `ca.crt` of region iad. The directory is read
+ * periodically, so a region is trusted once its file is added, and until the file is removed.
  *
- * Each file is read separately. A file that is incomplete or invalid does not affect the others, and its region keeps the
- * authorities that were read last.
+ * Each file is read separately. An incomplete or invalid file does not affect the others, and its region keeps the CAs
+ * that were last read successfully.
  */
 import type { X509Certificate } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
@@ -17,20 +17,22 @@ import { parseCertificate } from "../certificates/parse-certificate.js";
 const BLOCK = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const BLOCK_START = /-----BEGIN /g;
 const SUFFIX = ".crt";
-/** Further files are reported, and their regions keep the authorities that were read last. */
+/** Files beyond this number are reported as problems, and their regions keep their previous CAs. */
 const FILES_MAX = 1000;
 const FILE_BYTES_MAX = 1 << 20;
 
 export type Authorities = ReadonlyMap<string, readonly X509Certificate[]>;
 
 export interface ReadAuthorities {
-  /** By region. */
+  /** The CAs of each region. */
   readonly authorities: Authorities;
   /** The problem with a region's file, by region. */
   readonly problems: ReadonlyMap<string, string>;
 }
 
-/** A region whose file is unusable keeps what it has in `before`. Throws `config-invalid` for an unreadable directory. */
+/**
+ * A region with an unusable file keeps its CAs from `before`. Throws `config-invalid` if the directory is unreadable.
+ */
 export async function readAuthorities(dir: string, before: Authorities = new Map()): Promise<ReadAuthorities> {
   const names = await namesIn(dir);
   const authorities = new Map<string, readonly X509Certificate[]>();
@@ -76,7 +78,8 @@ async function readOne(dir: string, name: string): Promise<X509Certificate[] | s
 }
 
 /**
- * An authority made with other tools need not name its cluster. An authority that names another cluster is in the wrong file.
+ * Describes what is wrong with a file, if anything. A CA that was created with other tools need not name its cluster,
+ * but one that names another cluster is in the wrong file.
  */
 function problemOf(certificates: readonly X509Certificate[], blocksBegun: number, region: string): string | undefined {
   if (certificates.length === 0) return "contains no complete certificate";

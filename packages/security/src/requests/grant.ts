@@ -1,18 +1,19 @@
 /**
- * An operator's signature under a token. Any member can write a token's row, so only this shows that an operator wanted the token. It is
- * checked within a request, without waiting, so it uses Node's synchronous ECDSA and no JWS.
+ * Creates and verifies grants, which are operators' signatures on API tokens. Tokens are stored in replicated rows that
+ * any member can write, so only the signature proves that an operator approved a token. Grants must be verified
+ * synchronously during a request, so they use Node's ECDSA functions directly instead of a JSON Web Signature.
  */
 import { createPrivateKey, sign, verify, X509Certificate } from "node:crypto";
 import { messageOf } from "@patina/base";
 import type { KeyPair } from "../certificates/authority.js";
 import { type AuthoritiesOf, type Certified, certifiedBy } from "./identity.js";
 
-/** The token that an operator grants. */
+/** The properties of a token that the signature covers. */
 export interface Granted {
   readonly id: string;
-  /** The SHA-256 of its text, in hex. */
+  /** The SHA-256 of the token's secret text, in hex. */
   readonly hash: string;
-  /** Unix ms. */
+  /** When the token expires, in Unix milliseconds. */
   readonly expiresMs: number;
 }
 
@@ -20,7 +21,7 @@ export interface Grant {
   /** The operator's certificate as DER, and the signature, both in base64. */
   readonly certificate: string;
   readonly signature: string;
-  /** When it was signed; Unix ms. */
+  /** When the grant was signed, in Unix milliseconds. */
   readonly at: number;
 }
 
@@ -30,7 +31,10 @@ export function signGrant({ certificate, key }: KeyPair, token: Granted, nowMs: 
   return { certificate: new X509Certificate(certificate).raw.toString("base64"), signature, at };
 }
 
-/** The operator of `cluster` who signed. The token outlasts the expiry of that certificate, but not its authority. */
+/**
+ * Verifies a grant, and returns the operator of `cluster` who signed it. The operator's certificate only has to have
+ * been valid at the time of signing, but its CA must still be trusted.
+ */
 export function grantedBy(
   { certificate, signature, at }: Grant,
   token: Granted,
@@ -54,12 +58,15 @@ function signedText({ id, hash, expiresMs }: Granted, at: number): Buffer {
   return Buffer.from(JSON.stringify(["patina-grant", id, hash, Math.floor(expiresMs), at]));
 }
 
-/** What an operator signs to move the end of a token, or of a join token. No token has this hash. */
+/** What an operator signs to change the expiry of a token or join token. The fixed `hash` cannot match a real token. */
 export function extensionOf(id: string, expiresMs: number): Granted {
   return { id, hash: "extension", expiresMs };
 }
 
-/** What an operator signs to take over a token. The fingerprint keeps its first signer from putting another text under that id. */
+/**
+ * What an operator signs to take over a token that another operator issued. It includes the token's fingerprint, so
+ * that the original issuer cannot substitute a different secret under the same id.
+ */
 export function keepingOf(id: string, fingerprint: string, expiresMs: number): Granted {
   return { id, hash: `keeping ${fingerprint}`, expiresMs };
 }

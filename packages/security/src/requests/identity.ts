@@ -1,7 +1,8 @@
 /**
- * Proves with a certificate who calls the HTTP API: over HTTPS with the certificate of the connection, or over any transport with
- * a signed header. The header is a JWS (RFC 7515) that names the called host, so that an agent cannot use it elsewhere. It is
- * valid for a minute, and receivers keep the result of the check.
+ * Authenticates callers of the HTTP API by their certificates. Over HTTPS, a caller can present its certificate in the
+ * TLS handshake. Over any transport, it can instead send an `authorization` header with a JSON Web Signature (RFC
+ * 7515). The signature names the target host, so that the receiving agent cannot reuse it elsewhere. It is valid for a
+ * minute, and receivers cache the result of verifying it.
  */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { decodeProtectedHeader } from "jose/decode/protected_header";
@@ -13,21 +14,21 @@ import { clientNameOf, clientUri, isSignersAuthority, memberNameOf, memberUri } 
 import { certificateId, hostId } from "./credential-ids.js";
 import { leafOf, SCHEME, validityProblemOf } from "./signed-request.js";
 
-/** Who a certificate belongs to. */
+/** The owner of a verified certificate: either a cluster member or an API client. */
 export interface Certified {
   readonly name: string;
-  /** Undefined for a member of a cluster. */
+  /** A client's permission. Undefined for a member. */
   readonly right: string | undefined;
   readonly cluster: string;
-  /** Undefined for a client. */
+  /** A member's node id. Undefined for a client. */
   readonly node: NodeId | undefined;
-  /** What a revocation names: a member's host, or a client's certificate. */
+  /** The id by which this credential can be revoked. See `credential-ids.ts`. */
   readonly id: string;
-  /** The fingerprint of the authority that signed it. */
+  /** The fingerprint of the certificate authority (CA) that signed the certificate. */
   readonly authority: string;
-  /** When the certificate becomes valid; Unix ms. */
+  /** When the certificate becomes valid, in Unix milliseconds. */
   readonly validFromMs: number;
-  /** When the certificate or its authority expires; Unix ms. */
+  /** When the certificate or its CA expires, whichever is earlier. */
   readonly expiresMs: number;
 }
 
@@ -38,7 +39,7 @@ const TYPE = "patina-identity";
 const VALID_MS = 60_000;
 const TOKEN_CHARS_MAX = 8192;
 
-/** The owner of a certificate that a known authority has signed, or the reason against it. */
+/** Returns the certificate's owner if it is valid and signed by a trusted CA, or else the reason for rejecting it. */
 export function certifiedBy(
   leaf: X509Certificate,
   authoritiesOf: AuthoritiesOf,
@@ -49,7 +50,7 @@ export function certifiedBy(
   if (cluster === undefined) return { refused: "its certificate names neither a member nor a client" };
   const issuer = authoritiesOf(cluster).find((each) => leaf.checkIssued(each) && leaf.verify(each.publicKey));
   if (issuer === undefined) return { refused: `no authority that is known for ${cluster} has signed its certificate` };
-  // That key is on workers, so it must give no right beyond a worker's.
+  // The key of the signers' CA is stored on the workers that enrol hosts, so it must grant no more than a worker has.
   if (isSignersAuthority(issuer) && member?.role !== "regional")
     return { refused: "the signers' authority has signed its certificate, and counts for workers only" };
   const [problem] = [leaf, issuer].flatMap((each) => validityProblemOf(each, nowMs) ?? []);
@@ -74,7 +75,10 @@ export function certifiedBy(
   };
 }
 
-/** Returns the `authorization` header for requests to a host within the next half minute. Members also name the `port`. */
+/**
+ * Returns an `authorization` header that can be used for requests to `host` for half a minute. Members also pass
+ * `port`.
+ */
 export async function signIdentity(
   { certificate, key }: Pick<Credentials, "certificate" | "key">,
   host: string,
@@ -89,7 +93,7 @@ export async function signIdentity(
   return SCHEME + token;
 }
 
-/** True for the header of `signIdentity`, whatever its signature is. */
+/** Whether the header is of the type that `signIdentity` creates. The signature is not verified. */
 export function isIdentity(authorization: string): boolean {
   try {
     return decodeProtectedHeader(authorization.slice(SCHEME.length)).typ === TYPE;
@@ -98,7 +102,7 @@ export function isIdentity(authorization: string): boolean {
   }
 }
 
-/** Whom a signed header was made for. Clients and agents of 0.4.0 name no port. */
+/** The target that a signed header names. Clients, and agents of 0.4.0, do not include a port. */
 export interface Addressee {
   readonly host: string;
   readonly port: number | undefined;
@@ -110,7 +114,10 @@ export function portOfUrl({ port, protocol }: URL): number {
   return protocol === "https:" || protocol === "wss:" ? 443 : 80;
 }
 
-/** `isOurs` says whether this agent is the addressee. */
+/**
+ * Verifies a header from `signIdentity`. `isOurs` decides whether its target is this agent. `untilMs` in the result
+ * says until when the result may be cached.
+ */
 export async function verifyIdentity(
   authorization: string,
   isOurs: (addressee: Addressee, signer: Certified) => boolean,

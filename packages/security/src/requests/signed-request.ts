@@ -1,10 +1,11 @@
 /**
- * A member's request to another cluster, signed with the key of its certificate. With it a border proves to the global tier
- * which region it speaks for, over plain HTTP and through any proxy.
+ * Signs and verifies the HTTP requests that a member sends to another cluster, using the key of its certificate. A
+ * region's publisher uses this to prove to the routers which region its data comes from. It works over plain HTTP and
+ * through any proxy.
  *
- * The token is a JWS (RFC 7515) with the certificate in `x5c`. It signs the request, the digest of its body and the time. A
- * token can be replayed for a minute, which changes nothing: rows carry stamps, and older ones lose. Data without stamps is
- * ordered by the time in the token.
+ * The token is a JSON Web Signature (RFC 7515) with the certificate in `x5c`. It covers the method, the path, a digest
+ * of the body and the time. A token can be replayed for a minute, but that is harmless: rows have timestamps, so older
+ * ones lose, and other data is ordered by the time in the token.
  */
 import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
 import { decodeProtectedHeader } from "jose/decode/protected_header";
@@ -16,7 +17,7 @@ import { memberNameOf } from "../certificates/member-name.js";
 
 export interface SignedRequest {
   readonly method: string;
-  /** Including the query. */
+  /** The path, including the query string. */
   readonly path: string;
   readonly body: Uint8Array;
 }
@@ -25,19 +26,19 @@ export type Verified =
   | {
       readonly region: string;
       readonly node: NodeId;
-      /** When it was signed, by the signer's clock; Unix ms. */
+      /** When the request was signed, in Unix milliseconds by the sender's clock. */
       readonly atMs: number;
     }
-  /** The reason, in words for the sender. */
+  /** Why the request was rejected, as text for the sender's error message. */
   | { readonly refused: string };
 
-/** The scheme of the `authorization` header for all credentials that a certificate has signed. */
+/** The scheme of the `authorization` header, for all credentials that are signed with a certificate's key. */
 export const SCHEME = "Patina ";
 const ALGORITHM = "ES256";
 const TYPE = "patina-request";
 /** How far the time in a token may be from our clock. */
 const VALID_MS = 60_000;
-/** A certificate has about a kilobyte, so a longer text is not a token. */
+/** A certificate takes about a kilobyte, so no valid token is longer than this. */
 const TOKEN_CHARS_MAX = 8192;
 
 /** Returns the `authorization` header of the request. */
@@ -53,10 +54,13 @@ export async function signRequest(
   return SCHEME + token;
 }
 
-/** A request as it arrives. Without `body` only the header is checked, so that a stranger's body need not be read. */
+/**
+ * A received request. If `body` is undefined, only the header is verified, so that an unauthenticated request can be
+ * rejected before its body is read.
+ */
 export type ArrivedRequest = Omit<SignedRequest, "body"> & { readonly body: Uint8Array | undefined };
 
-/** `authoritiesOf` returns the authorities of a region's cluster, and none for an unknown region. */
+/** Verifies a request's signature. `authoritiesOf` returns a region's trusted CAs, or none for an unknown region. */
 export async function verifyRequest(
   authorization: string | undefined,
   request: ArrivedRequest,
@@ -87,7 +91,7 @@ interface Claims {
   readonly method: string;
   readonly path: string;
   readonly body: string;
-  /** Unix ms. */
+  /** When the request was signed, in Unix milliseconds. */
   readonly at: number;
 }
 
@@ -95,7 +99,7 @@ function claimsOf({ method, path, body }: SignedRequest, nowMs: number): Claims 
   return { method, path, body: createHash("sha256").update(body).digest("base64url"), at: Math.floor(nowMs) };
 }
 
-/** When the request was signed, or the problem with its token. */
+/** Checks the signed claims against the request. Returns the time of signing, or the reason for rejecting the token. */
 function timeOf(signed: Partial<Claims>, request: ArrivedRequest, nowMs: number): number | string {
   const { method, path, body } = claimsOf({ ...request, body: request.body ?? new Uint8Array() }, nowMs);
   if (signed.method !== method || signed.path !== path) return "its credential is for another request";

@@ -1,15 +1,22 @@
 /**
- * The time that a signer puts into its requests: the wall clock's, but always later than the last one, because receivers refuse
- * older times. A clock that is set back a little, or read twice in a millisecond, must not silence its member.
+ * Provides the timestamps for a member's signed requests. They follow the wall clock, but each is later than the one
+ * before, because receivers reject a request that is not newer than the previous one. Without this, a member's requests
+ * would fail if its clock were set back slightly, or if it sent two in one millisecond.
  */
 
-/** Half of what a token may be ahead. If a clock is set back by more, its requests were refused before anyway. */
+/**
+ * How far the timestamps may run ahead of the wall clock, which is half of what receivers tolerate. After a larger step
+ * back, they follow the wall clock again, since the earlier requests were probably being rejected anyway.
+ */
 export const LEAD_MAX_MS = 30_000;
 
 export class SigningClock {
   #lastMs = Number.NEGATIVE_INFINITY;
 
-  /** Whole milliseconds, later than the last time unless that was far ahead of the wall clock. */
+  /**
+   * Returns a time in whole milliseconds that is later than the previous one, unless that was far ahead of the wall
+   * clock.
+   */
   tick(wallMs: number): number {
     const wall = Math.floor(wallMs);
     const isFollowing = this.#lastMs >= wall && this.#lastMs - wall < LEAD_MAX_MS;

@@ -1,9 +1,13 @@
-/** Tells from the first bytes of a file how its text is encoded, or what it is instead of text. */
+/**
+ * Detects a text file's encoding from its first bytes. It also recognises formats that users often pass by mistake,
+ * such as archives and spreadsheets, so that the error can say how to convert the file.
+ */
 import { AppError, type ErrorCode } from "@patina/base";
 
-/** Bytes that `encodingOf` looks at. */
+/** How many bytes `encodingOf` examines. */
 export const START_BYTES = 64;
 
+/** The formats that cannot be read. Each pattern matches the file's first bytes, written in hex. */
 const NOT_TEXT: readonly (readonly [start: RegExp, what: string, hint: string])[] = [
   [/^1f8b/, "compressed with gzip", "Unpack it first: `gunzip`."],
   [/^28b52ffd/, "compressed with zstd", "Unpack it first: `unzstd`."],
@@ -26,7 +30,10 @@ const NOT_TEXT: readonly (readonly [start: RegExp, what: string, hint: string])[
   ],
 ];
 
-/** Undefined without a mark or another sign of an encoding. Throws `code` for a file that is no text. */
+/**
+ * Returns the encoding, or undefined if there is no byte order mark or other sign of one. Throws an error with the
+ * given code if the file has one of the formats in `NOT_TEXT`.
+ */
 export function encodingOf(bytes: Uint8Array, code: ErrorCode): "utf-8" | "utf-16le" | "utf-16be" | undefined {
   const start = Buffer.from(bytes.subarray(0, START_BYTES));
   const hex = start.toString("hex");
@@ -35,8 +42,9 @@ export function encodingOf(bytes: Uint8Array, code: ErrorCode): "utf-8" | "utf-1
   if (hex.startsWith("efbbbf")) return "utf-8";
   if (hex.startsWith("fffe")) return "utf-16le";
   if (hex.startsWith("feff")) return "utf-16be";
-  // Without a mark, UTF-16 shows in the zero byte beside each ASCII character.
+  // Without a byte order mark, UTF-16 can be recognised by the zero byte next to each ASCII character.
   const hasZeros = (parity: number): boolean =>
     start.filter((byte, i) => byte === 0 && i % 2 === parity).length > start.length / 5;
-  return hasZeros(1) ? "utf-16le" : hasZeros(0) ? "utf-16be" : undefined;
+  if (hasZeros(1)) return "utf-16le";
+  return hasZeros(0) ? "utf-16be" : undefined;
 }

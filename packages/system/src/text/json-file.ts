@@ -1,4 +1,7 @@
-/** Reads JSON that people write. Errors have a line and a reason, and quote no value, since the file may hold keys. */
+/**
+ * Parses hand-written JSON files, with more helpful errors than `JSON.parse`. An error gives the line, the column and
+ * the reason. It never quotes a value, because the file may contain secret keys.
+ */
 import { AppError, type ErrorCode, type TextPosition, placeOf, quoted } from "@patina/base";
 import { printParseErrorCode, visit } from "jsonc-parser";
 import { inFile, readTextFile, type TextOptions } from "./text-file.js";
@@ -10,12 +13,15 @@ export interface JsonMistake extends TextPosition {
 export const JSON_HINT =
   'Correct it there. JSON has "straight double quotes", no comments, and no comma before ] or }.';
 
-/** Throws `code`. */
+/** Throws an error with `options.code` if the file cannot be read or parsed. */
 export function readJsonFile(path: string, options: TextOptions): unknown {
   return parseJsonText(readTextFile(path, options), path, options.code);
 }
 
-/** Throws `code`, also for a name that occurs twice in one object: JSON.parse would drop the first value. */
+/**
+ * Throws an error with the given code for invalid JSON. A duplicate key in an object is an error too, because
+ * `JSON.parse` would silently drop its first value.
+ */
 export function parseJsonText(text: string, file: string, code: ErrorCode): unknown {
   const mistake = jsonMistake(text);
   if (mistake === undefined) return JSON.parse(text);

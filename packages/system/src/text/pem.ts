@@ -1,4 +1,7 @@
-/** Reads certificates and keys, and names the forms of them that Patina cannot use, with the command that converts each. */
+/**
+ * Decodes and tidies PEM files with certificates and keys. If a file has a format that Patina cannot use, such as a key
+ * with a passphrase, the error includes the command that converts it.
+ */
 import { AppError, placeOf } from "@patina/base";
 import { decodeText, inFile } from "./text-file.js";
 
@@ -13,7 +16,10 @@ const UNUSABLE: readonly (readonly [sign: RegExp, what: string, command: string]
 ];
 const USABLE = /-----BEGIN (CERTIFICATE|(EC |RSA )?PRIVATE KEY)-----\n(?!Proc-Type)/;
 
-/** Removes the indentation and the empty lines that pasting adds. Text without a PEM block stays as it is. Throws `config-invalid`. */
+/**
+ * Returns the PEM text without the indentation and empty lines that pasting often adds. Text without a PEM block is
+ * returned unchanged. Throws `config-invalid`.
+ */
 export function decodePem(bytes: Uint8Array, file: string): string {
   const text = decodeText(bytes, file, { code: "config-invalid", comments: "pem" });
   if (!/^[ \t]*-----BEGIN/m.test(text)) return text;

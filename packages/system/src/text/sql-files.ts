@@ -1,4 +1,7 @@
-/** A schema that is spread over several files. */
+/**
+ * Reads a schema that is spread over several SQL files, and joins the files into one text. It also maps line numbers in
+ * that text back to the files, so that an error points at the right place.
+ */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, placeOf } from "@patina/base";
@@ -6,11 +9,15 @@ import { inFile, readTextFile, type TextOptions } from "./text-file.js";
 
 export interface SqlFiles {
   readonly sql: string;
-  /** Turns an error with a line of `sql` into one with the file and the line there. Other errors are returned as they are. */
+  /**
+   * Rewrites an error about a line of `sql` to name the original file and line. Other errors are returned unchanged.
+   */
   readonly locate: (thrown: unknown) => unknown;
 }
 
-/** A directory stands for its `*.sql` files, in the order of their names. Throws like `readTextFile`. */
+/**
+ * Reads the given files, and the `*.sql` files of each given directory in order of name. Throws like `readTextFile`.
+ */
 export function readSqlFiles(paths: readonly string[], options: TextOptions): SqlFiles {
   const files = paths
     .flatMap((path) => filesAt(path, options))
@@ -35,7 +42,7 @@ function filesAt(path: string, { code }: TextOptions): string[] {
   try {
     names = readdirSync(path).filter((name) => /^[^.].*\.sql$/i.test(name));
   } catch {
-    return [path]; // It is a file, or reading it will name the problem.
+    return [path]; // The path is either a file, or has a problem that reading it will report.
   }
   if (names.length > 0) return names.sort().map((name) => join(path, name));
   throw new AppError(code, `the directory ${path} has no .sql file`, {

@@ -1,6 +1,7 @@
 /**
- * Reads the text files that people write: UTF-8 or UTF-16, with or without a byte order mark, with the line ends of any system.
- * Older encodings cannot be told apart, so their bytes are refused with their place, and never guessed or replaced.
+ * Reads hand-written text files, such as configurations and schemas. It accepts UTF-8 and UTF-16, with or without a
+ * byte order mark, and the line endings of any system. Legacy encodings cannot be told apart, so their bytes are never
+ * guessed or replaced; the file is rejected with the position of the first such byte.
  */
 import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";
@@ -8,21 +9,24 @@ import { AppError, type ErrorCode, messageOf, placeOf } from "@patina/base";
 import { encodingOf } from "./encoding.js";
 
 export interface TextOptions {
+  /** The code of any error that is thrown. */
   readonly code: ErrorCode;
   /** The remedy if the file cannot be opened. */
   readonly hint?: string;
-  /** The syntax of comments, where a byte of another encoding does no harm. */
+  /** The file's comment syntax. If it is given, invalid bytes are tolerated inside comments. */
   readonly comments?: keyof typeof COMMENTS;
 }
 
-/** Each pattern captures comments, and passes over strings, which may hold the characters that start one. */
+/**
+ * Each pattern captures comments. It also matches strings without capturing them, as they may contain comment markers.
+ */
 const COMMENTS = {
   toml: /"""[^]*?"""|'{3}[^]*?'{3}|"(?:\\.|[^"\\\n])*"|'[^'\n]*'|(#.*)/g,
   sql: /'[^']*'|"[^"]*"|`[^`]*`|\[[^\]]*\]|(--.*|\/\*[^]*?\*\/)/g,
   pem: /-----BEGIN[^]*?-----END|(.)/g,
 } as const;
 
-/** `-` is standard input. Throws `code`, with the file's name. */
+/** Reads a file, or standard input if the path is `-`. Errors have the code `options.code`, and name the file. */
 export function readTextFile(path: string, options: TextOptions): string {
   let bytes: Buffer;
   try {
@@ -37,7 +41,7 @@ export function readTextFile(path: string, options: TextOptions): string {
 /** Throws like `readTextFile`. */
 export function decodeText(bytes: Uint8Array, file: string, options: TextOptions): string {
   try {
-    // Files that were joined have a mark before each part, and an end-of-file character if Windows joined them.
+    // Concatenated files have a byte order mark before each part, and end in Ctrl-Z if they were joined on Windows.
     const text = decode(bytes, options).replace(/^\uFEFF+/gm, "");
     const whole = text.endsWith("\u001a") ? text.slice(0, -1) : text;
     return whole.includes("\n") ? whole.replaceAll("\r\r\n", "\r\n") : whole.replaceAll("\r", "\n");
@@ -46,7 +50,9 @@ export function decodeText(bytes: Uint8Array, file: string, options: TextOptions
   }
 }
 
-/** Puts `FILE:LINE:COLUMN` before the message, as far as the details have them. */
+/**
+ * Returns the error with `FILE:LINE:COLUMN` before its message. The line and column come from its details, if present.
+ */
 export function inFile(
   file: string,
   { code, message, hint, details }: Pick<AppError, "code" | "message" | "hint" | "details">,

@@ -1,4 +1,8 @@
-/** Reads text of any length by the rules of `text-file.ts`, and passes it on as UTF-8. */
+/**
+ * Converts a stream of text to UTF-8, for inputs that are too large to read at once, such as data to import. It detects
+ * the encoding in the same way as `text-file.ts`. It also reads the first lines ahead, so that the caller can detect
+ * the data's format before it parses the stream.
+ */
 import { TextDecoder } from "node:util";
 import { AppError } from "@patina/base";
 import { encodingOf, START_BYTES } from "./encoding.js";
@@ -6,35 +10,32 @@ import { encodingOf, START_BYTES } from "./encoding.js";
 type Chunks = AsyncIterable<Uint8Array>;
 
 export interface TextStream {
-  /** The first lines, from which a reader can tell the format. The last one may be cut. */
+  /** The first lines of the text. The last of them may be incomplete. */
   readonly start: Buffer;
-  /** Nothing follows the start. */
+  /** Whether `start` is the entire text. */
   readonly isWhole: boolean;
   /** The whole text, including its start. */
   readonly chunks: Chunks;
 }
 
-/** `start` has this many lines or bytes, unless the text ends before. */
+/** Reading ahead stops at this many lines or `START_BYTES_MAX` bytes, whichever comes first. */
 const START_LINES = 64;
 const START_BYTES_MAX = 1 << 20;
 
 /**
- * `encoding` counts only if the file shows none. Bytes that should be UTF-8 are passed on unchecked, so that a bad one costs only its
- * row. Throws `bad-request`.
+ * Opens the stream. `encoding` is used only if none can be detected. UTF-8 input is passed on without validation, so
+ * that an invalid byte affects only its own row. Throws `bad-request`.
  */
 export async function openText(input: Chunks, encoding = "utf-8"): Promise<TextStream> {
   const { start, chunks } = await peek(input, ({ length }) => length >= START_BYTES);
   const decoder = decoderOf(encodingOf(start, "bad-request") ?? encoding);
   const utf8 = decoder.encoding === "utf-8" ? withoutMarks(chunks) : decoded(chunks, decoder);
-  return peek(
-    utf8,
-    (bytes) =>
-      bytes.length >= START_BYTES_MAX ||
-      bytes
-        .toString("latin1")
-        .trimStart()
-        .split(/[\r\n]+/, START_LINES).length === START_LINES,
-  );
+  const hasEnough = (bytes: Buffer): boolean => {
+    if (bytes.length >= START_BYTES_MAX) return true;
+    const text = bytes.toString("latin1").trimStart();
+    return text.split(/[\r\n]+/, START_LINES).length === START_LINES;
+  };
+  return peek(utf8, hasEnough);
 }
 
 function decoderOf(encoding: string): TextDecoder {
@@ -75,6 +76,7 @@ async function* decoded(chunks: Chunks, decoder: TextDecoder): Chunks {
   yield decode();
 }
 
+/** Reads ahead until `isEnough` is true or the input ends. The returned `chunks` still begin at the start. */
 async function peek(input: Chunks, isEnough: (start: Buffer) => boolean): Promise<TextStream> {
   const rest = input[Symbol.asyncIterator]();
   let start = Buffer.alloc(0);

@@ -1,10 +1,15 @@
-/** Makes a child process end before its agent when memory runs out, and with its agent in any case. */
+/**
+ * Called by an agent's child processes when they start. It makes the kernel kill the child instead of the agent if the
+ * host runs out of memory. It also makes the child exit when the agent does, so that no orphan is left behind.
+ */
 import { writeFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 
 const LOOK_EVERY_MS = 500;
 
-/** Runs in a thread, because a main thread that is busy in SQLite never learns that its agent was killed. */
+/**
+ * This script runs in its own thread, because a main thread that is busy in SQLite would not notice the agent's exit.
+ */
 const END_WITH_PARENT = `setInterval(() => {
   if (process.ppid !== ${process.ppid}) process.kill(process.pid, "SIGKILL");
 }, ${LOOK_EVERY_MS})`;

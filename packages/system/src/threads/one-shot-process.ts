@@ -1,6 +1,7 @@
 /**
- * Runs rare work of seconds or minutes in a process that ends with it. A thread would leave its memory with the agent's allocator, which
- * does not return it to the system. One request runs at a time, since the agent also starts such work by itself.
+ * Runs an occasional long job, such as a full checkpoint, in a child process that exits when the job is done. A thread
+ * would leave its memory with the agent's allocator, which does not return it to the system. Jobs are queued and run
+ * one at a time, because the agent also starts such jobs by itself.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { Worker } from "node:worker_threads";
@@ -12,18 +13,23 @@ import { becomeExpendable } from "./expendable.js";
 import { errorOf, replyTo, stopping, type ThreadReply, workFailed } from "./reply.js";
 import { lowerHelperThreadPriority, lowerThreadPriority } from "./thread-priority.js";
 
-/** Further requests are refused: they would wait too long. */
+/** The length of the queue. Further requests are rejected, because they would wait too long. */
 export const REQUESTS_WAITING_MAX = 8;
-/** A frozen process is killed after this time, since a base keeps the write-ahead log from starting over. */
+/**
+ * A child that sends no heartbeat for this long is killed. A frozen full checkpoint would otherwise keep SQLite from
+ * restarting its write-ahead log.
+ */
 const SILENT_SECONDS_MAX = 60;
 
-/** Runs in a thread, because the main thread may be busy in SQLite for minutes. */
+/** The child runs this script in its own thread, because its main thread may be busy in SQLite for minutes. */
 const GIVE_SIGNS_OF_LIFE = `setInterval(() => require("node:fs").writeSync(1, "."), 500)`;
-/** A terminal or a supervisor sends these to the agent's whole group of processes. */
+/**
+ * Terminals and supervisors send these signals to the agent's whole process group, so they mean that it is stopping.
+ */
 const STOP_SIGNALS: readonly unknown[] = ["SIGTERM", "SIGINT"];
 
 export interface OneShotOptions {
-  /** Deletes what a killed process has left, before the next one starts. */
+  /** Deletes what a killed process has left behind, before the next one starts. */
   readonly cleanUp?: () => Promise<void>;
   readonly silentSecondsMax?: number;
 }
@@ -36,7 +42,7 @@ export class OneShotProcess<Request> {
   #last: { readonly child: ChildProcess; readonly ended: Promise<unknown> } | undefined;
   #isClosed = false;
 
-  /** `program` calls `answerOnce`; errors describe the work as `what`. */
+  /** `program` must call `serveOneRequest`. `what` describes the job in error messages, as in "this agent is …". */
   constructor(program: URL, what: string, options: OneShotOptions = {}) {
     this.#options = options;
     this.#program = program;
@@ -44,8 +50,8 @@ export class OneShotProcess<Request> {
   }
 
   /**
-   * Resolves with the answer, once the process has ended. Throws `too-many` when the queue is full, `not-ready` when closed meanwhile,
-   * `internal` when the process died or froze, and the work's own error.
+   * Resolves with the job's result once the process has exited, or throws the job's own error. It also throws
+   * `too-many` if the queue is full, `not-ready` if `close` was called, and `internal` if the process died or froze.
    */
   async run(request: Request): Promise<unknown> {
     if (this.#turns.pendingCount >= REQUESTS_WAITING_MAX) {
@@ -71,7 +77,7 @@ export class OneShotProcess<Request> {
     const child = fork(this.#program, { serialization: "advanced", stdio: ["ignore", "pipe", "pipe", "ipc"] });
     const ended = outcomeOf(child, this.#options.silentSecondsMax ?? SILENT_SECONDS_MAX);
     this.#last = { child, ended };
-    // Without a callback, a process that has died would also raise an error event.
+    // Without a callback, sending to a process that has died would also emit an `error` event.
     if (child.connected) child.send({ request }, () => undefined);
     const outcome = await ended;
     if (typeof outcome === "string") {
@@ -83,7 +89,7 @@ export class OneShotProcess<Request> {
   }
 }
 
-/** Waits until the process has ended. Returns its reply, or why it has given none. */
+/** Waits until the process has exited. Returns its reply, or the reason why there is none. */
 async function outcomeOf(child: ChildProcess, silentSecondsMax: number): Promise<ThreadReply | string> {
   let reply: ThreadReply | string | undefined;
   let silentSeconds = 0;
@@ -93,7 +99,7 @@ async function outcomeOf(child: ChildProcess, silentSecondsMax: number): Promise
     reply ??= `its process gave no sign of life for ${silentSecondsMax} s, and was killed`;
     child.kill("SIGKILL");
   });
-  // A child that inherits a pipe makes it blocking for the agent, too.
+  // Copy stderr instead of sharing it, because a child that inherits a pipe makes it blocking for the agent too.
   child.stderr?.on("data", (text: Buffer) => process.stderr.write(text));
   child.once("message", (message) => {
     reply = message as ThreadReply;
@@ -105,7 +111,7 @@ async function outcomeOf(child: ChildProcess, silentSecondsMax: number): Promise
   }).finally(stopWatching);
 }
 
-/** The side of the process: performs its agent's request with low priority. */
+/** The entry point of the child process, which performs the agent's one request at low priority. */
 export function answerOnce<Request>(perform: (request: Request) => unknown): void {
   waitForFarAddresses();
   lowerHelperThreadPriority();

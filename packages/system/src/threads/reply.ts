@@ -1,4 +1,8 @@
-/** The reply of a thread or a child process to a request, and the errors that its caller gets. */
+/**
+ * The reply that a worker thread or child process sends for a request, shared by `RpcWorker` and `OneShotProcess`. An
+ * `AppError` loses its fields when it is sent to another thread, so it travels as plain data and is rebuilt for the
+ * caller. The `ticket` matches a reply to its request.
+ */
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
 
 export type ThreadReply =

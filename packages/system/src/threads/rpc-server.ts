@@ -1,10 +1,13 @@
-/** The thread's side of an `RpcWorker`: handles one request at a time, and returns an error's code when it throws. */
+/**
+ * The part of an `RpcWorker` that runs inside the worker thread. It handles the parent thread's requests one at a time,
+ * and replies to each with its result or its error.
+ */
 import { parentPort } from "node:worker_threads";
 import { must } from "@patina/base";
 import { waitForFarAddresses } from "../far-addresses.js";
 import { replyTo } from "./reply.js";
 
-/** Answers requests of the thread's owner from now on. */
+/** Starts handling the parent thread's requests with `perform`. */
 export function answer<Request>(perform: (request: Request) => unknown): void {
   waitForFarAddresses();
   const port = must(parentPort, "a parent thread");

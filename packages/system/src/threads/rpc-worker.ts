@@ -1,6 +1,7 @@
 /**
- * A thread that answers one request at a time. It starts with the first request, and again with the next one after it has died.
- * Every request gets a result or an error. An unused thread ends, since it takes about 8 MiB.
+ * Sends requests to a worker thread, which handles them one at a time (see `rpc-server.ts`). Every request gets either
+ * a result or an error. The thread is started by the first request, and restarted by the next one if it has died. An
+ * idle thread is stopped, because it uses about 8 MiB.
  */
 import { Worker } from "node:worker_threads";
 import { type AppError, messageOf } from "@patina/base";
@@ -22,7 +23,7 @@ export class RpcWorker<Request> {
   #tickets = 0;
   #isClosed = false;
 
-  /** `program` calls `answer`; the error of a dead thread describes its work as `what`. */
+  /** `program` must call `serveRequests`. `what` describes its work in the error message if the thread dies. */
   constructor(program: URL, workerData: unknown, what: string) {
     this.#what = what;
     this.#spawn = () => new Worker(program, { workerData });

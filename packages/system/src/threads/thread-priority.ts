@@ -1,18 +1,22 @@
-/** Lowers the priority of background threads. On Linux each thread has its own priority. */
+/**
+ * Lowers the CPU priority of background threads, so that the main thread stays responsive on a busy host. This works
+ * only on Linux, where each thread has its own priority.
+ */
 import { readdirSync, readlinkSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 
-/** The `nice` value: every other busy thread goes first. */
+/** The `nice` value for background work, which lets all other busy threads go first. */
 const NICE = 15;
 
 /**
- * V8 compiles and collects garbage in four helper threads per process. With all cores busy this value gives them a third of a
- * normal thread's share. With less, the main thread would wait for them at the end of each collection.
+ * V8 compiles code and collects garbage in four helper threads per process. When all cores are busy, this increase of
+ * `nice` gives each a third of a normal thread's CPU time. With less, the main thread would have to wait for them at
+ * the end of each collection.
  */
 const HELPERS_NICER_BY = 5;
 const NICE_MAX = 19;
 
-/** For the calling thread. */
+/** Lowers the priority of the calling thread. */
 export function lowerThreadPriority(): void {
   if (process.platform !== "linux") return;
   const thread = readlinkSync("/proc/thread-self").split("/").at(-1);
@@ -20,8 +24,8 @@ export function lowerThreadPriority(): void {
 }
 
 /**
- * For V8's helper threads. Call it before the program starts threads of its own. With all cores busy, the slowest hundredth of
- * writes becomes a fifth faster.
+ * Lowers the priority of V8's helper threads. It affects all threads but the main one, so call it before the program
+ * starts its own. When all cores are busy, it reduces the 99th percentile of write latency by a fifth.
  */
 export function lowerHelperThreadPriority(): void {
   if (process.platform !== "linux") return;
@@ -36,6 +40,6 @@ function ask(thread: number, nice: number): void {
   try {
     setPriority(thread, nice);
   } catch {
-    return; // A sandbox may forbid this, or a thread may have ended. Only latency depends on it.
+    return; // A sandbox may forbid this, or the thread may have exited. A failure affects only latency.
   }
 }

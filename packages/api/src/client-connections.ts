@@ -1,4 +1,8 @@
-/** Opens and keeps the connections of this process's clients. A request gets a connection only once that is open, so it is known whether it has left. */
+/**
+ * The connection pool with which commands and agents call an agent's API. It extends Node's `http.Agent`, but gives a
+ * request its socket only after the connection and any TLS handshake have succeeded. A request that fails without a
+ * socket has therefore certainly not been sent, which tells the caller that a write was not applied.
+ */
 import { Agent, type ClientRequestArgs } from "node:http";
 import { connect, isIP, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -10,25 +14,31 @@ const CONNECT_WITHIN_MS = 10_000;
 const IDLE_MS_MAX = 30_000;
 const TCP = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 } as const;
 
-/** The ways to trust a server, in the order in which they are tried. */
+/** Returns the TLS settings with which to verify a server. If one does not know the server's CA, the next is tried. */
 export type Trust = () => Iterable<ConnectionOptions>;
 
 /** Connections that are still opening. They outlast an aborted request, since the next request may use them. */
 const opening = new Set<Socket>();
 
-/** For a program that has finished. Each connection to a silent agent would keep it running for up to ten seconds. */
+/**
+ * Closes the connections that are still opening. Call it when a command has finished, because a connection to an
+ * unresponsive agent would keep the process running for up to ten seconds.
+ */
 export function dropOpeningConnections(): void {
   for (const socket of opening) socket.destroy(new Error("the program has finished"));
 }
 
 export interface Target extends ClientRequestArgs {
-  /** Whether the request that wants the connection has been given up. */
+  /** Whether the request that needs the connection has been aborted. */
   readonly isAbandoned?: () => boolean;
 }
 
 export class Connections extends Agent {
   readonly #trust: Trust | undefined;
-  /** By server, a connection whose request was gone when it opened. Without it, short requests to a far server would never get one. */
+  /**
+   * For each server, one connection that opened only after its request was aborted, kept for the next request. Without
+   * it, requests with a short timeout would never get a connection to a distant server.
+   */
   readonly #spare = new Map<string, Socket>();
 
   /** With `trust`, the connections use TLS. */
@@ -80,13 +90,17 @@ export class Connections extends Agent {
   }
 }
 
-/** A frozen agent accepts connections, and finishes no handshake. */
+/**
+ * Waits until a socket is ready. The timeout includes TLS, because a frozen agent's host accepts connections but never
+ * finishes a handshake.
+ */
 async function whenOpen(socket: Socket, event: "connect" | "secureConnect"): Promise<Socket> {
   opening.add(socket);
   const late = (): void => void socket.destroy(new Error(`no connection within ${CONNECT_WITHIN_MS / 1000} s`));
   const timer = setTimeout(late, CONNECT_WITHIN_MS);
   try {
-    // The listener for errors stays: Node also emits one at a socket whose answer is unread, which would end the program.
+    // The error listener is never removed. Node also emits errors on a socket whose response is unread, and an
+    // unhandled error would crash the process.
     await new Promise((resolve, reject) => socket.once(event, resolve).on("error", reject));
     return socket;
   } finally {

@@ -1,17 +1,24 @@
-/** Turns the failures of calls into the errors of commands and agents, with remedies for an operator. */
+/**
+ * Translates failed API calls into errors for operators. `PatinaClient` is built on the published client library, which
+ * throws `PatinaError`. Commands and agents use `AppError` instead, and these functions convert to it and add a hint
+ * with the remedy.
+ */
 import { AppError, messageOf } from "@patina/base";
 import { PatinaError, unanswered } from "@patina/client/transport";
 import { errorOf } from "./problem.js";
 
-/** OpenSSL's words for a certificate of an unknown authority. */
+/** Matches OpenSSL's messages for a certificate from an unknown CA. */
 const UNTRUSTED = /self-signed certificate|unable to verify the first certificate|unable to get local issuer/;
 
-/** True if an agent may well run, and this process lacks its authority. */
+/** Whether a call failed because this process does not know the agent's CA. The agent itself may well be running. */
 export function isUntrusted(thrown: unknown): boolean {
   return UNTRUSTED.test(messageOf(thrown));
 }
 
-/** Carries an error of this process through the transport, which then asks no other agent. */
+/**
+ * Wraps a local error, such as an unreadable credential, so that the client library does not try another agent.
+ * `appErrorOf` unwraps it again.
+ */
 export function ownError(cause: unknown): PatinaError {
   return new PatinaError(OWN, messageOf(cause), { status: 400, cause });
 }
@@ -21,19 +28,22 @@ const OWN = "own";
 export function appErrorOf(thrown: unknown, url: string, path: string): unknown {
   const { code, message, status, hint, cause } = thrown instanceof PatinaError ? thrown : unanswered(url, thrown).error;
   if (code === OWN) return cause;
-  // Released programs know this outcome by the code of an agent that does not answer.
+  // Released commands report a write with an unknown outcome as `agent-unreachable`, and their users rely on that code.
   if (code === "outcome-unknown") return new AppError("agent-unreachable", message, hint === undefined ? {} : { hint });
+  // Status 0 means that no response has arrived.
   if (status === 0) return cause instanceof AppError ? cause : unreachable(message, cause);
   if (code === "http") return new AppError("internal", `${url}${path} answered ${status}`);
   return errorOf({ ...(cause as object | undefined), code, detail: message, hint }, message);
 }
 
-/** An agent answers 404 with this code only for a route that it lacks. An unknown worker, app or row has a code of its own. */
+/** Whether the agent lacks the requested route. A 404 for an unknown worker, app or row has a different error code. */
 export function isMissingRoute(thrown: unknown): thrown is PatinaError {
   return thrown instanceof PatinaError && thrown.status === 404 && thrown.code === "bad-request";
 }
 
-/** For a route that this release declares, so the caller has not misspelt it. */
+/**
+ * The error for an agent that lacks a route which this release declares, so that the path cannot simply be misspelt.
+ */
 export function missingRoute(url: string, { message }: PatinaError): AppError {
   return new AppError("bad-request", `${url} runs an older release, or belongs to the other tier (${message})`, {
     hint: "Run `patina status`, which names the agents that need an upgrade.",

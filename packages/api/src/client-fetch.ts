@@ -1,4 +1,8 @@
-/** The `fetch` of this process's clients, which trusts its authorities and sends its credentials. */
+/**
+ * The replacements for `fetch` with which commands and agents call an agent's API. They trust the CAs of this process's
+ * identity (`client-identity.ts`), and can add its credential to each request. They also support Unix sockets, and
+ * agents that are reached through a tunnel instead of at their advertised URL.
+ */
 import type { ConnectionOptions, DetailedPeerCertificate, PeerCertificate, SecureContext } from "node:tls";
 import { OPERATION_HEADER } from "@patina/contract";
 import { Connections } from "./client-connections.js";
@@ -9,41 +13,46 @@ import { expectedNameAt, wayTo } from "./client-ways.js";
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
+/** Returns an `authorization` header that signs this one request, or undefined if there is no key to sign with. */
 export type Sign = (request: {
   readonly method: string;
   readonly path: string;
   readonly body: Uint8Array;
 }) => Promise<string | undefined>;
 
+/** The TLS contexts and connection pools for one set of CAs. They are replaced when the CAs change. */
 interface Trusted {
   readonly authorities: string;
-  /** With only these authorities, and with the public ones too. */
+  /** Two lazily created contexts: the first trusts only `authorities`, and the second also trusts the public CAs. */
   readonly contexts: SecureContext[];
-  /** Each cluster and each expected name has connections of its own, since a server's certificate is checked only when one opens. */
+  /**
+   * One pool for each cluster and expected host name, because a server's certificate is checked only when a connection
+   * opens.
+   */
   readonly byCluster: Map<string, Connections>;
 }
 
-/** Beyond it, the redirect is the answer, which the caller reports. */
+/** The most redirects that are followed. A further redirect is returned as the response, which the caller reports. */
 const REDIRECTS_MAX = 5;
 
 const plain = new Connections();
 let trusted: Trusted | undefined;
 
-/** Like `fetch`, but it trusts this process's authorities, waits through any silence, and follows no redirect. */
+/** Like `fetch`, but it trusts this process's CAs, never times out on an idle response, and follows no redirects. */
 export async function trustingFetch(url: string, init: RequestInit): Promise<Response> {
   const { origin } = new URL(url);
-  const way = wayTo(origin);
+  const api = wayTo(origin);
   const { method, headers, body: stream } = new Request(url, init);
   const isWhole = typeof init.body === "string" || init.body instanceof Uint8Array;
   const body = isWhole ? Buffer.from(init.body as string) : (stream ?? undefined);
   const sending = { method, headers: Object.fromEntries(headers), body, signal: init.signal ?? undefined };
-  const socketPath = socketOf(way);
+  const socketPath = socketOf(api);
   if (socketPath !== undefined)
     return (await send(plain, url.replace(origin, "http://localhost"), { ...sending, socketPath })).toResponse();
-  return (await send(connectionsTo(way), way === origin ? url : url.replace(origin, way), sending)).toResponse();
+  return (await send(connectionsTo(api), api === origin ? url : url.replace(origin, api), sending)).toResponse();
 }
 
-/** Also sends this process's credential. */
+/** Like `trustingFetch`, but also sends this process's credential. */
 export async function authorizedFetch(url: string, init: RequestInit): Promise<Response> {
   const authorization = await currentIdentity()?.authorize(wayTo(new URL(url).origin));
   const headers = {
@@ -53,7 +62,10 @@ export async function authorizedFetch(url: string, init: RequestInit): Promise<R
   return trustingFetch(url, { ...init, headers });
 }
 
-/** Sends requests for these agents with a signature, or else with this process's credential for the agent. Only for `PatinaClient`. */
+/**
+ * Returns the `fetch` that `PatinaClient` uses for these agents. Each request is signed with `sign`, or else gets this
+ * process's credential for the agent. Its responses are incomplete `Response` objects, so no other code may use it.
+ */
 export function identifiedFetch(urls: readonly string[], sign: Sign | undefined): Fetch {
   const apis = urls.map((url) => url.replace(/\/$/, ""));
   const prepare = async (url: string, method: string, body: Uint8Array | undefined) => {
@@ -62,14 +74,14 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
     const signed = await sign?.({ method, path, body: body ?? new Uint8Array() });
     const socketPath = socketOf(api);
     if (socketPath !== undefined)
-      return { way: plain, to: `http://localhost${path}`, authorization: signed, socketPath };
+      return { pool: plain, to: `http://localhost${path}`, authorization: signed, socketPath };
     const authorization = signed ?? (await currentIdentity()?.authorize(api));
-    return { way: connectionsTo(api), to: api + path, authorization, socketPath };
+    return { pool: connectionsTo(api), to: api + path, authorization, socketPath };
   };
   return async (url, init) => {
     const [{ method = "GET" }, body] = [init, init.body as Uint8Array | undefined];
-    // A credential that cannot be read is no fault of the agent.
-    const { way, to, authorization, socketPath } = await prepare(url, method, body).catch((thrown: unknown) =>
+    // An unreadable credential is a local error, so it must not make the client fail over to another agent.
+    const { pool, to, authorization, socketPath } = await prepare(url, method, body).catch((thrown: unknown) =>
       Promise.reject(ownError(thrown)),
     );
     const operation = method === "GET" ? undefined : currentOperation();
@@ -79,8 +91,8 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined)
       ...(operation === undefined ? {} : { [OPERATION_HEADER]: operation }),
     };
     const sending = { method, headers, body, signal: init.signal ?? undefined, socketPath };
-    const answer: Pick<Response, "status" | "ok" | "text"> = await sendFollowing(way, to, sending);
-    return answer as Response; // The calls read no other member than `Answered` has.
+    const answer: Pick<Response, "status" | "ok" | "text"> = await sendFollowing(pool, to, sending);
+    return answer as Response; // The client library reads only the members that `LightResponse` has.
   };
 }
 
@@ -88,7 +100,10 @@ function socketOf(api: string): string | undefined {
   return /^unix:(.+)/.exec(api)?.[1];
 }
 
-/** A proxy before the agents may redirect. As with `fetch`, another origin gets no credential, and no write becomes a GET in silence. */
+/**
+ * Sends a request and follows redirects, which a proxy in front of the agents may return. As with `fetch`, the
+ * credential is not sent to another origin. A redirect that would silently turn a write into a GET is not followed.
+ */
 async function sendFollowing(way: Connections, url: string, sending: Sending, left = REDIRECTS_MAX): Promise<Answered> {
   const answer = await send(way, url, sending);
   const location = answer.headers.get("location");
@@ -103,7 +118,7 @@ async function sendFollowing(way: Connections, url: string, sending: Sending, le
   return sendFollowing(connectionsTo(origin), href, { ...sending, headers }, left - 1);
 }
 
-/** The connections stay open for the next requests, until the authorities change. */
+/** Returns the connection pool for an agent's URL. Its connections are reused until the trusted CAs change. */
 function connectionsTo(api: string): Connections {
   if (!api.startsWith("https:")) return plain;
   const identity = currentIdentity();
@@ -116,7 +131,10 @@ function connectionsTo(api: string): Connections {
   return found;
 }
 
-/** Parsing the public authorities blocks the thread for 40 ms, so they are tried only for a server that the others do not know. */
+/**
+ * Yields the TLS settings to try, in order. Parsing the public CAs blocks the thread for 40 ms, so they are tried only
+ * if the fleet's own CAs cannot verify the server.
+ */
 function* trustFor(
   { authorities, contexts }: Trusted,
   cluster: string | undefined,
@@ -134,7 +152,10 @@ function* trustFor(
   return yield { checkServerIdentity, secureContext: contexts[1] };
 }
 
-/** The clusters that a certificate and its authorities name. A load balancer's certificate from elsewhere names none. */
+/**
+ * Returns the clusters that a certificate and its CAs name. A load balancer's certificate from an outside CA names
+ * none.
+ */
 function clustersOf(certificate: DetailedPeerCertificate): string[] {
   const { subjectaltname = "", issuerCertificate: issuer } = certificate as Partial<DetailedPeerCertificate>;
   const named = [...subjectaltname.matchAll(/URI:"?patina:\/\/([^/,"]+)/g)].flatMap(([, name]) => name ?? []);

@@ -1,11 +1,12 @@
 /**
- * Who this process is towards the agents that it calls. A process has one identity: a member's, or a person's who runs a command.
- * All its clients use it, so that no call can forget it.
+ * Holds the identity with which this process authenticates to the agents that it calls. A process has only one
+ * identity: an agent has that of its member, and a command has that of the person who runs it. The identity is global,
+ * and every API client uses it, so that no call can forget its credential.
  */
 export interface Identity {
   /** The `authorization` header for requests to this URL; undefined without a credential for it. */
   authorize(url: string): Promise<string | undefined>;
-  /** Authorities, as PEM, that HTTPS servers may have besides the public ones. */
+  /** The CA certificates, as PEM, that are trusted for HTTPS servers in addition to the public CAs. */
   authorities(): string;
   /** The cluster whose credential `authorize` chooses for this URL. A server with a certificate of another cluster is refused. */
   clusterOf?(url: string): string | undefined;
@@ -13,7 +14,7 @@ export interface Identity {
 
 let current: Identity | undefined;
 
-/** The returned function ends the use of this identity. */
+/** Sets the identity of this process. The returned function removes it again. */
 export function useIdentity(identity: Identity | undefined): () => void {
   current = identity;
   return () => {
@@ -27,7 +28,9 @@ export function currentIdentity(): Identity | undefined {
 
 let operation: string | undefined;
 
-/** This process's writes then belong to one operation, which agents record as one event. */
+/**
+ * Labels all later writes of this process as one operation, so that agents record them as one event in their event log.
+ */
 export function useOperation(told: Readonly<Record<"id" | "user", string> & { reason?: string }>): void {
   operation = new URLSearchParams(told).toString();
 }

@@ -1,6 +1,7 @@
 /**
- * One HTTP request over Node's own client. Node's `fetch`, and even its class `Response`, take longer to load than a short command takes to run,
- * so this gives an answer only the members that the calls read.
+ * Sends one HTTP request with `node:http`, for the API client of commands and agents. Node's `fetch`, and even its
+ * `Response` class, take longer to load than a short command takes to run. This file therefore imitates `fetch`, and
+ * returns a `LightResponse`, which has only the members of `Response` that the client reads.
  */
 import { type IncomingMessage, request } from "node:http";
 import { Readable } from "node:stream";
@@ -13,11 +14,15 @@ export interface Sending {
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array | AsyncIterable<Uint8Array> | undefined;
   readonly signal: AbortSignal | undefined;
-  /** In place of the URL's host. */
+  /** A Unix socket to connect to, instead of the URL's host. */
   readonly socketPath?: string | undefined;
 }
 
-/** Like `fetch`, it throws an error with the reason as its cause, or the signal's reason. It follows no redirect. */
+/**
+ * Sends a request, and follows no redirects. Like `fetch`, it throws the signal's reason if it is aborted, and
+ * otherwise an error whose `cause` says what failed. That error is a `NotSent` if the request has certainly not been
+ * sent.
+ */
 export async function send(agent: Connections, url: string, sending: Sending): Promise<Answered> {
   const { method, headers, body, signal, socketPath } = sending;
   signal?.throwIfAborted();
@@ -48,7 +53,7 @@ export async function send(agent: Connections, url: string, sending: Sending): P
     signal?.addEventListener("abort", abort, { once: true });
     sent.on("error", fail).once("close", () => {
       signal?.removeEventListener("abort", abort);
-      // After status 101, Node reports neither an answer nor an error.
+      // After status 101, Node reports neither a response nor an error.
       if (answer === undefined) fail(new Error("the connection closed without an answer"));
     });
     if (body === undefined || body instanceof Uint8Array) sent.end(body);
@@ -109,7 +114,7 @@ export class Answered {
     try {
       yield* this.#incoming as AsyncIterable<Uint8Array>;
     } catch (cause) {
-      this.#signal?.throwIfAborted(); // Its reason says more than "aborted".
+      this.#signal?.throwIfAborted(); // The signal's reason is more informative than Node's "aborted".
       throw new Error("the answer broke off", { cause });
     }
   }

@@ -1,18 +1,21 @@
 /**
- * How this process reaches agents whose advertised address it cannot use, as through a tunnel or a published port. Callers keep naming an
- * agent by its advertised URL, and only the connection goes elsewhere.
+ * Lets a command reach agents whose advertised URL does not work from its workstation, for example because it must use
+ * a tunnel or a container's published port. Callers keep referring to an agent by its advertised URL, and only the
+ * connection goes to the other address. The overrides apply to all API clients of this process.
  */
 
-/** By advertised URL, the one that works from here. */
+/** Maps an advertised URL to the URL that works from here. */
 const ways = new Map<string, string>();
-/** By URL, the name in the agent's certificate, where the URL's own host is not in it. */
+/** Maps a URL to the host name in its agent's certificate, if the certificate does not include the URL's own host. */
 const names = new Map<string, string>();
 
 export function reachThrough(advertised: string, given: string): void {
   ways.set(advertised.replace(/\/$/, ""), given);
 }
 
-/** The certificate at `url` is then checked for this name, and a signed identity holds only for an agent of that name. */
+/**
+ * Makes clients verify the certificate at `url` against `name`, and sign their identity only for an agent of that name.
+ */
 export function expectName(url: string, name: string): void {
   names.set(url, name);
 }

@@ -1,6 +1,7 @@
 /**
- * Calls agents for commands, borders and routers. The published client's code makes the calls, with their deadlines and their failover.
- * This class adds the credentials of this process, and the types of the routes' declarations.
+ * `PatinaClient` is the API client that Patina itself uses, in commands, in regional agents and in routers. The
+ * published client library makes the calls, and handles their deadlines and failover. This class adds the credentials
+ * of this process, and takes the types of requests and responses from the routes' declarations.
  */
 import { AppError } from "@patina/base";
 import {
@@ -46,7 +47,7 @@ export interface ClientOptions {
 }
 
 export interface CallOptions {
-  /** For the whole call. With 0 it never times out. */
+  /** The timeout of the whole call. 0 disables it. */
   readonly timeoutMs?: number;
   /** Cancels the call. */
   readonly signal?: AbortSignal;
@@ -58,7 +59,7 @@ export interface RequestOptions extends CallOptions {
   readonly body?: unknown;
   /** Objects as NDJSON text. */
   readonly lines?: Uint8Array;
-  /** Further statuses that count as an answer, also with a problem document. */
+  /** Error statuses whose response is returned instead of thrown, even if its body is an error document. */
   readonly accept?: readonly number[];
 }
 
@@ -66,9 +67,11 @@ export interface RequestOptions extends CallOptions {
 type Rest<R extends Route> =
   object extends Arguments<R> ? [options?: Arguments<R> & CallOptions] : [options: Arguments<R> & CallOptions];
 
+/** How a call is retried, and how its response is interpreted. */
 interface Reading<T> {
-  /** It may not run twice. */
+  /** Set if the request must not run twice, so that it is never retried. */
   readonly isWrite?: boolean;
+  /** Whether a response with an error status is a valid result nevertheless. */
   readonly isAnswer?: (answer: Answered) => boolean;
   readonly read: (answer: Answered) => T;
 }
@@ -82,14 +85,20 @@ export type RejectedLine = NonNullable<Written["rejected"]>[number];
 const TIMEOUT_MS = 10_000;
 /** Enough for a few thousand objects on a slow disk. */
 const LOAD_TIMEOUT_MS = 120_000;
-/** Only a quick failure leaves time for another agent. The first one gets all of its `timeoutMs`. */
+/**
+ * Is added to the call's deadline, so that the first agent gets its full `timeoutMs`. Another agent is therefore tried
+ * only after a quick failure.
+ */
 const DEADLINE_MARGIN_MS = 2;
 
 export class PatinaClient {
   readonly #agents: Agents;
   readonly #timeoutMs: number;
 
-  /** A repeatable call goes on to the next agent if one is unreachable, busy or not ready. A URL may be `unix:/PATH`. */
+  /**
+   * A repeatable call fails over to the next URL if an agent is unreachable, busy or not ready. A URL may be
+   * `unix:/PATH`.
+   */
   constructor(urls: string | readonly string[], { timeoutMs = TIMEOUT_MS, sign }: ClientOptions = {}) {
     const all = typeof urls === "string" ? [urls] : urls;
     this.#agents = new Agents(all, undefined, identifiedFetch(all, sign));
@@ -101,17 +110,26 @@ export class PatinaClient {
     return this.#agents.urls[0] ?? "";
   }
 
-  /** Throws the agent's error, or `agent-unreachable`, which says so if a route that is not repeatable may have run. */
+  /**
+   * Calls a declared route. Throws the agent's error, or `agent-unreachable`. If a request that is not repeatable may
+   * have been applied, the error's message says so.
+   */
   async call<R extends Route>(route: R, ...[options]: Rest<R>): Promise<Answer<R>> {
     return (await this.#call(route, options)) as Answer<R>;
   }
 
-  /** Like `call`, but undefined if the agent lacks the route, as a router lacks those of workers. Other 404s are thrown. */
+  /**
+   * Like `call`, but returns undefined if the agent lacks the route, as a router lacks the routes of workers. Other
+   * 404s are thrown.
+   */
   async callIfThere<R extends Route>(route: R, ...[options]: Rest<R>): Promise<Answer<R> | undefined> {
     return (await this.#call(route, options, true)) as Answer<R> | undefined;
   }
 
-  /** Adds the version from the metrics if `/readyz` lacks it, as it does up to 0.4.0. It stays undefined if the caller may not read them. */
+  /**
+   * Calls `/readyz`. Agents up to 0.4.0 do not report their version there, so it is then read from their metrics. The
+   * version stays undefined if the caller may not read the metrics.
+   */
   async readiness(knownVersion?: string): Promise<Answer<typeof API.getReadiness>> {
     const readiness = await this.call(API.getReadiness);
     const metrics = async (): Promise<string> => this.text(API.getMetrics.path).catch(() => "");
@@ -152,7 +170,10 @@ export class PatinaClient {
     throw brokenOff(this.url, "the end of the history is missing");
   }
 
-  /** For paths that no route declares, and for tests that send what no route allows. Only a GET is repeated. */
+  /**
+   * Sends an untyped request, for paths that no route declares, and for tests that send invalid input. Only a GET is
+   * retried.
+   */
   async request<T>(path: string, options: RequestOptions = {}): Promise<T> {
     return this.#fetch(path, options, {
       isWrite: (options.method ?? "GET") !== "GET",
@@ -161,7 +182,7 @@ export class PatinaClient {
     });
   }
 
-  /** Returns an answer as text, such as the metrics. Throws like `call`. */
+  /** Returns a response as text, such as the metrics. Throws like `call`. */
   async text(path: string, options: CallOptions = {}): Promise<string> {
     return this.#fetch(path, options, { read: ({ text }) => text });
   }
@@ -209,7 +230,7 @@ export class PatinaClient {
     const { timeoutMs: wantedMs = this.#timeoutMs, signal } = options;
     const timeoutMs = wantedMs === 0 ? Infinity : wantedMs;
     const caller = { agents: this.#agents, timeoutMs, deadlineMs: timeoutMs + DEADLINE_MARGIN_MS, signal };
-    // A write stays at its agent, since that agent's worker becomes the owner of new rows.
+    // A write never fails over, because the worker of the agent that receives it becomes the owner of new rows.
     const goesOn = (error: PatinaError): boolean => !isWrite && (error.status === 0 || isRefusal(error));
     return call(caller, { ...this.#askOf(path, options), ...(isWrite && { isWrite }), goesOn, ...reading });
   }
@@ -242,6 +263,6 @@ function hasField(text: string, field: string | undefined): boolean {
   try {
     return field !== undefined && field in (JSON.parse(text) as object);
   } catch {
-    return false; // The status decides then.
+    return false; // A body that is not a JSON object is treated as an error, according to its status.
   }
 }

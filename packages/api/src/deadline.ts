@@ -1,8 +1,8 @@
-/** Deadlines of requests. */
+/** Creates the abort signal with which an outgoing request times out. */
 
 /**
- * Like `AbortSignal.timeout`, but safe to pass to `AbortSignal.any`. That holds its signals weakly, so a garbage collection would
- * remove the timeout. Here the timer holds the signal.
+ * Like `AbortSignal.timeout`, but safe to pass to `AbortSignal.any`. `any` holds its signals only weakly, so a garbage
+ * collection could remove the timeout, and the request would hang. Here, the timer keeps the signal alive.
  */
 export function deadlineSignal(afterMs: number): AbortSignal {
   const late = new AbortController();

@@ -1,12 +1,17 @@
-/** How routes record who did what. */
+/**
+ * The interface through which API routes write and read the cluster's event log, the record of who did what that
+ * `patina events` shows. An event has a start, with the caller and the action, and an end, with the outcome. The
+ * daemon's `EventRecord` implements the interface.
+ */
 import type { Answer, Api } from "@patina/contract";
 import type { Lease } from "./access/lease.js";
 
-/** Who asks. A caller without a name is anonymous. */
+/** Who requested an action. A caller without a name is recorded as anonymous. */
 export interface Actor extends Pick<Lease, "from" | "operation"> {
   readonly caller?: { readonly name: string | undefined };
 }
 
+/** What was done and to what, such as the action `delete` with a table as its subject. */
 export interface Deed {
   readonly action: string;
   readonly subject: string;
@@ -23,12 +28,21 @@ export interface EventsPort {
     readonly action: string | undefined;
     readonly limit: number;
   }): Answer<Api["listEvents"]>["events"];
-  /** Records the start, does the work, and records its end. The work is done even if the record takes no write. */
+  /**
+   * Records the start of an event, runs `work`, and records the outcome. The work runs even if the event cannot be
+   * written.
+   */
   during<T>(actor: Actor, deed: Deed, work: () => Promise<T> | T, detailOf?: (result: T) => string): Promise<T>;
-  /** Records a start, or an end with its start. Returns the event's id, and throws like a write. */
+  /**
+   * Records the start of an event if it is new, and its end if `end` is given. Returns the event's id, and throws if
+   * the write fails.
+   */
   report(actor: Actor, deed: Deed, end: DeedEnd | undefined): Promise<string>;
-  /** Records work of which the route knows only afterwards what it was. Never throws. */
+  /** Records a finished action, for routes that know only afterwards what they have done. Never throws. */
   done(actor: Actor, deed: Deed, detail?: string): Promise<void>;
-  /** For callers whose requests name no operation: such requests within a minute make one event. Never throws. */
+  /**
+   * Records an action on a number of rows. A caller's similar requests within a minute are added up in one event, even
+   * if they name no operation. Never throws.
+   */
   count(actor: Actor, deed: Deed, rows: number): Promise<void>;
 }

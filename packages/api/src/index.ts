@@ -1,7 +1,8 @@
 /**
- * The HTTP API of an agent. This package owns the server, the access guard, the routes that both tiers share, the form of errors,
- * and the client that commands and agents use. Routes reach the agent only through ports, so they must not open the store or
- * decide anything about replication.
+ * The HTTP API of an agent. This package has the server, the access guard, the routes that regional agents and routers
+ * share, the format of errors, and the client that commands and agents use. Routes reach the agent only through
+ * interfaces called _ports_, which the daemon implements. They must not open the database, or make any decision about
+ * replication.
  */
 export { ACCESS_MODES, type ApiRequest, type Asked, Guard, rightMissing } from "./access/guard.js";
 export { hashOf, idInToken, newTokenText, type Used } from "./access/identify.js";

@@ -1,4 +1,8 @@
-/** The functions that the HTTP API needs from its process. */
+/**
+ * The interfaces (_ports_) through which the routes of the HTTP API reach the rest of the agent: its data, members,
+ * live queries and checkpoints. The daemon implements them. Routes depend only on these interfaces, so they never touch
+ * the database directly, and can be tested without a running agent.
+ */
 import type {
   DoubtfulRow,
   ErrorCode,
@@ -15,12 +19,12 @@ import type { Member } from "@patina/membership";
 import type { Lease } from "./access/lease.js";
 import type { Actor, EventsPort } from "./events-port.js";
 
-/** For whom SQL runs. */
+/** The caller on whose behalf SQL runs. It decides the limits that apply, and the name in the event log. */
 export type Asker = Omit<Lease, "caller"> & Actor;
 
 export interface QueryRows {
   readonly columns: readonly string[];
-  /** NDJSON row lines. */
+  /** The result's rows, as batches of NDJSON lines. */
   readonly batches: AsyncGenerator<string, void, void>;
 }
 
@@ -29,29 +33,39 @@ export type Params = readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
 export interface AgentPort {
   readonly cluster: { readonly name: string; readonly generation: number };
   readonly nodeId: NodeId;
+  /** The id under which this agent's database numbers its transactions. */
   readonly origin: string;
   readonly fleet: FleetPort;
   readonly events: EventsPort;
-  /** With `asker`, a large deletion leaves an event. */
+  /** Commits one transaction. If `asker` is given, a large deletion is recorded in the event log under its name. */
   write(write: Write, asker?: Asker): Promise<WriteOutcome>;
-  /** One object by its key; undefined if absent. Throws `table-unknown` and `bad-request`. */
+  /**
+   * Reads one row by its primary key, or returns undefined if there is none. Throws `table-unknown` or `bad-request`.
+   */
   object(table: string, key: Readonly<Record<string, SqlValue>>): ObjectState | undefined;
   query(sql: string, params: Params, deadlineMs: number | undefined, asker: Asker): Promise<QueryRows>;
   self(): Member;
   members(): readonly Member[];
-  /** `bucketsOf` adds the buckets of one table. Throws `table-unknown`. */
+  /**
+   * Returns the fingerprint of this replica's rows. `bucketsOf` adds the digests of one table's parts. Throws
+   * `table-unknown`.
+   */
   digest(bucketsOf?: string): DigestReport;
   /** The current tables, and the applied schema versions, latest first. */
   schema(): { readonly hash: string; readonly sql: string; readonly history: readonly SchemaVersion[] };
   /** The text of this agent's schema files, or why they cannot be read. `paths` is empty for the built-in schema. */
   schemaFiles(): { readonly paths: readonly string[]; readonly sql?: string; readonly error?: string };
-  /** What another schema would change, with the write that applies it; without a write if nothing changes. */
+  /**
+   * Returns what a new schema would change, and the write that applies it. There is no write if nothing would change.
+   */
   planSchema(sql: string, ignored: readonly string[]): PlannedSchema | Promise<PlannedSchema>;
   /** The write that erases hidden tables and columns. Throws `bad-request` for names that are not hidden. */
   planDrop(names: readonly string[]): RowWrite;
-  /** The nodes that the cluster counts until they are evicted, each with its worker if it has named one. */
+  /**
+   * The roster: the nodes that the cluster waits for until they are evicted, each with its worker name if it has one.
+   */
   enlisted(): readonly { readonly nodeId: NodeId; readonly worker: string | null }[];
-  /** The write that evicts a node; undefined for an unknown node. */
+  /** Returns the write that evicts a node, or undefined if the node is not on the roster. */
   eviction(node: NodeId): RowWrite | undefined;
   readiness(): Readiness;
   /** Metrics in Prometheus' text format. */
@@ -61,7 +75,7 @@ export interface AgentPort {
 /** What a command needs to know to reach the whole fleet from one agent. */
 export interface FleetPort {
   readonly role: "regional" | "global";
-  /** The APIs of the global agents that this agent publishes to; empty at a global agent. */
+  /** The API URLs of the routers to which this agent publishes. Empty at a router. */
   readonly globalApis: () => readonly string[];
   /** Whether this worker has `global.standalone`, and knows of no router. */
   readonly isStandalone?: (() => boolean) | undefined;
@@ -71,13 +85,15 @@ export interface FleetPort {
 
 export interface CheckpointStorePort {
   readonly location: { readonly store: string };
-  /** The ids in the store's key file. */
+  /** The ids of the keys in the object store's key file. */
   keyIds(): Promise<readonly string[]>;
+  /** Performs this agent's part of one step of `patina fleet move-store`. */
   stepMove(step: Body<Api["stepStoreMove"]>): Promise<GivenAnswer<Api["stepStoreMove"]>>;
 }
 
 export interface ObjectState {
   readonly values: Readonly<Record<string, SqlValue>>;
+  /** Identifies the row's version, for the `ETag` header. */
   readonly tag: string | undefined;
   readonly app?: string | undefined;
 }
@@ -96,7 +112,7 @@ export interface SchemaPlan {
 
 export type DigestReport = Omit<Answer<Api["getDigest"]>, "cluster" | "node">;
 
-/** A change that could not be applied here. */
+/** A replicated change that this agent could not apply, and has therefore put in quarantine. */
 export interface QuarantinedEntry {
   readonly origin: string;
   readonly version: number;
@@ -106,17 +122,22 @@ export interface QuarantinedEntry {
   readonly bytes: number;
 }
 
-/** Damage in this agent's copy, and its repair. */
+/** Finds and repairs damage in this agent's replica. A _bucket_ is a part of a table that has its own digest. */
 export interface IntegrityPort {
   quarantined(
     after: { readonly origin: string; readonly version: number } | undefined,
     limit: number,
   ): readonly QuarantinedEntry[];
-  /** Retries all of them. Throws `store-busy` and `store-failed`. */
+  /** Tries again to apply all quarantined changes. Throws `store-busy` or `store-failed`. */
   retryQuarantined(): Promise<{ readonly applied: number; readonly remaining: number }>;
-  /** Deletes one for good; false if it does not exist. Throws likewise. */
+  /**
+   * Permanently deletes a quarantined change, or returns false if it does not exist. Throws like `retryQuarantined`.
+   */
   discardQuarantined(change: { readonly origin: string; readonly version: number }): boolean;
-  /** Recomputes every bucket from its rows. Throws `too-many` while this is already running. */
+  /**
+   * Recomputes every bucket's digest from its rows, and lists the mismatches. Throws `too-many` if a scrub is already
+   * running.
+   */
   scrub(): Promise<readonly ScrubFinding[]>;
   /** This agent's rows of one bucket, for a peer's repair. */
   bucket(table: string, bucket: number): Promise<BucketDocument>;
@@ -130,11 +151,11 @@ type ScrubFinding = Answer<Api["scrub"]>["findings"][number];
 
 export interface Readiness {
   readonly ready: boolean;
-  /** The reasons against it. */
+  /** Why the agent is not ready. */
   readonly reasons: readonly string[];
   /** Writes are accepted, but since the start no peer has confirmed that this agent's data is current. */
   readonly unconfirmed?: true;
-  /** Faults of the setup that do not make the data stale, and that an operator has to correct. */
+  /** Problems that leave the agent ready, but that an operator has to correct. */
   readonly warnings?: readonly string[];
   /** Those of the warnings that make `patina status` fail. */
   readonly problems?: readonly string[];
@@ -142,7 +163,7 @@ export interface Readiness {
   readonly findings?: Answer<Api["getReadiness"]>["findings"];
   /** The release that this agent runs. */
   readonly version?: string;
-  /** When this agent's certificate has ended, in ISO 8601. */
+  /** When this agent's certificate expired, in ISO 8601. Absent if it is still valid. */
   readonly certificate_ended?: string;
   /** Set if an operator has to act: a stable error code and the remedy. */
   readonly code?: ErrorCode;
@@ -170,27 +191,29 @@ export interface AttachOptions {
   readonly skipRows: boolean;
   /** Start over with a `reset` line if the changes after `from` are gone. */
   readonly mayReset: boolean;
-  /** Rows of a sorted query carry their rank. */
+  /** Give each row of a sorted query a number by which the client can sort it. */
   readonly isRanked: boolean;
-  /** A line marks each place at which the rows are the query's result at one commit. */
+  /** Send a `mark` line whenever the client's rows equal the query's result at one commit. */
   readonly isMarked: boolean;
-  /** Names the caller. */
+  /** The key under which the caller's use of shared limits is counted. */
   readonly share: string;
+  /** Whether the query may read the table of tokens. */
   readonly mayReadSecrets: boolean;
 }
 
+/** Detects restores of the cluster. Each restore starts a new, numbered _generation_. */
 export interface GenerationsPort {
   /**
-   * The newest generation in the object store. If the agent belongs to an older one, its process ends, and its next start
-   * restores that generation's checkpoint.
+   * Returns the newest generation in the object store. If the agent belongs to an older one, its process exits, and its
+   * next start restores the new generation's checkpoint.
    */
   check(): Promise<number>;
-  /** Like `check`, but the agent goes on. */
+  /** Returns the restore that this agent has not applied yet, if any. Unlike `check`, it never makes the agent exit. */
   pending(): Promise<Answer<Api["getPendingRestore"]>["pending"]>;
 }
 
 export interface CheckpointsPort {
-  /** Writes a small object that no copy of the store has yet, and returns its key. */
+  /** Writes a small new object and returns its key, by which a caller can tell this agent's store from a copy of it. */
   probe(): Promise<string>;
   create(): Promise<GivenAnswer<Api["createCheckpoint"]>>;
   list(): Promise<GivenAnswer<Api["listCheckpoints"]>["checkpoints"]>;
@@ -201,11 +224,11 @@ export interface CheckpointsPort {
    * result.
    */
   drill(id: string): Promise<Answer<Api["drillCheckpoint"]>>;
-  /** What the members know about checkpoints, without a request to the object store. */
+  /** The checkpoints that members have announced. This needs no request to the object store. */
   notes(): readonly { readonly level: string; readonly manifest: string; readonly atMs: number }[];
   /** For how long changes have waited for a checkpoint. */
   waitingMs(): number;
-  /** By table, the number of this agent's rows that the checkpoint lacks or has in another state. */
+  /** Counts, for each table, this agent's rows that are missing or different in the checkpoint. */
   beyond(id: string): Promise<Readonly<Record<string, number>>>;
 }
 
@@ -213,9 +236,12 @@ export interface CheckpointsPort {
 export interface OwnersPort {
   /** The worker that this agent writes for. */
   readonly worker: string;
-  /** A row's owner, and the epoch since which it owns the row; undefined if the row does not exist. */
+  /** Returns a row's owner and its epoch (the number of changes of owner), or undefined if the row does not exist. */
   ownership(table: string, key: readonly SqlValue[]): Ownership | undefined;
-  /** Rows that two workers claim, and this agent's writes that lost to another owner, oldest first. */
+  /**
+   * Lists the rows that two workers claim (`doubtful`), and this agent's writes that lost to another owner (`fenced`),
+   * oldest first.
+   */
   conflicts(): { readonly doubtful: readonly DoubtfulRow[]; readonly fenced: readonly FencedWrite[] };
 }
 

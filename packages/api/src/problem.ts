@@ -1,4 +1,8 @@
-/** Errors as problem documents (RFC 9457) with Patina's stable codes. */
+/**
+ * Converts between Patina's errors and the JSON in which the HTTP API reports them, a _problem document_ (RFC 9457).
+ * Besides the standard fields, each document has a stable `code` for programs, and usually a `hint` with the remedy.
+ * The server sends `problemResponse`, and clients turn the document back into an error with `errorOf`.
+ */
 import { AppError, asAppError, type ErrorCode, ERRORS, shortened } from "@patina/base";
 
 const PROBLEM_TYPE = "application/problem+json";
@@ -33,7 +37,7 @@ export function problemResponse(thrown: unknown, extensions: Readonly<Record<str
   return new Response(JSON.stringify(problem), { status: problem.status, headers: headersOf(problem) });
 }
 
-/** Headers that HTTP asks for (RFC 6750 and RFC 9110). */
+/** Adds the headers that RFC 6750 and RFC 9110 define for authentication errors and rate limits. */
 function headersOf({ status, code, right, retry_after: retryAfter }: Problem): Record<string, string> {
   const headers: Record<string, string> = { "content-type": PROBLEM_TYPE };
   if (code === "credential-missing") headers["www-authenticate"] = 'Bearer realm="patina"';

@@ -1,34 +1,42 @@
-/** What a caller of the HTTP API may do. */
+/**
+ * The permission rules of the HTTP API, which the access guard applies through `mayCall`. The code calls a permission a
+ * `right`. Clients have one of four _levels_, each of which includes the earlier ones: `discover`, `read`, `write` and
+ * `operate`. A token can also be limited to certain apps. Members of this cluster may read, and members of other
+ * clusters (_guests_) may call only the routes that allow guests.
+ */
 import { matchesApp } from "@patina/base";
 import { type Level, LEVELS, type RouteRight } from "@patina/contract";
 
 export { type Level, LEVELS, type RouteRight } from "@patina/contract";
 
 export interface Caller {
-  /** For the log; undefined without a credential. */
+  /** The caller's name in logs. Undefined if it has no credential. */
   readonly name: string | undefined;
   readonly level: Level | undefined;
   /** A member of this agent's cluster. */
   readonly isMember: boolean;
   /** A member of another cluster. */
   readonly isGuest?: boolean;
-  /** The cluster of its certificate, and a member's node. */
+  /** The cluster that the caller's certificate belongs to. For a member, `node` is its node id. */
   readonly cluster?: string;
   readonly node?: string | undefined;
-  /** Patterns of the only apps that it may see and change. */
+  /** If set, the caller may see and change only the apps that match these patterns. */
   readonly apps?: readonly string[] | undefined;
-  /** The id of its credential, then those of its issuers. The revocation of any of them ends it. */
+  /**
+   * The id of the caller's credential, followed by those of its issuers. Revoking any of them invalidates the
+   * credential.
+   */
   readonly ids?: readonly string[];
-  /** Why the credential no longer holds; undefined while it does. */
+  /** Returns why the credential is no longer valid, or undefined while it is valid. */
   readonly whyEnded?: () => string | undefined;
 }
 
-/** What one request needs. */
+/** The permission that one request needs. */
 export interface Need {
   readonly right: RouteRight;
-  /** Members of other clusters may make it. */
+  /** Whether members of other clusters may make the request. */
   readonly isForGuests?: boolean;
-  /** The only app that it concerns. */
+  /** The app that the request is about, if it concerns only one. */
   readonly app?: string | undefined;
   /** The route checks each app that it touches against `Caller.apps`. */
   readonly checksApps?: boolean | undefined;
@@ -54,7 +62,10 @@ function staysInApps({ apps }: Caller, { app, checksApps }: Need): boolean {
   return apps === undefined || checksApps === true || matchesApp(apps, app);
 }
 
-/** A token's right as it is stored. Earlier releases know no right with apps, and so refuse such a token. */
+/**
+ * Formats a token's permission and apps for storage, as in `read blog,shop`. Earlier releases do not understand such a
+ * text, so they reject the token instead of ignoring its limit.
+ */
 export function scopeText(right: Level, apps: readonly string[] | undefined): string {
   return apps === undefined ? right : `${right} ${apps.join()}`;
 }

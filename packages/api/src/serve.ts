@@ -1,16 +1,26 @@
-/** Registers handlers by their routes' declarations, so that no route can lack a right, and no handler can answer in another shape. */
+/**
+ * Registers the handlers of API routes. `serve` takes a route's declaration from `@patina/contract` instead of a path.
+ * Every route therefore has a permission for the access guard to check, and the compiler ensures that its handler
+ * returns the declared type.
+ */
 import { must } from "@patina/base";
 import type { GivenAnswer, PathOf, Route } from "@patina/contract";
 import type { Context, Env, Hono, Next } from "hono";
 
-/** A stream, or a text that is ready, is returned as a `Response`. */
+/**
+ * A handler returns either the declared JSON value, or a `Response` for a stream or for text that is already
+ * serialised.
+ */
 type Returned<R extends Route> = GivenAnswer<R> | Response;
 
 export type Handler<R extends Route> = (c: Context<Env, PathOf<R>>, next: Next) => Returned<R> | Promise<Returned<R>>;
 
 const DECLARED = new WeakMap<object, Route>();
 
-/** The handler's result is sent as JSON, with the route's status unless the handler sets another. */
+/**
+ * Adds a route to the app. The handler's result is sent as JSON, with the route's status unless the handler sets
+ * another.
+ */
 export function serve<R extends Route>(app: Hono, route: R, handler: Handler<R>): void {
   const { method, path, status } = route;
   const handle = async (c: Context, next: Next): Promise<Response> => {
@@ -21,17 +31,23 @@ export function serve<R extends Route>(app: Hono, route: R, handler: Handler<R>)
   app.on(method, path, handle);
 }
 
-/** The server replaces the global `Response`, so `instanceof` would miss some. Answers are plain objects and lists. */
+/**
+ * Hono's Node server replaces the global `Response` class, so `instanceof` would miss some responses. All other results
+ * are plain objects and lists, without methods.
+ */
 function isResponse(answer: unknown): answer is Response {
   return typeof (answer as Partial<Response>).arrayBuffer === "function";
 }
 
-/** Undefined for middleware. */
+/** Returns the declaration with which a handler was registered, or undefined for middleware. */
 export function declarationOf({ handler }: { readonly handler: object }): Route | undefined {
   return DECLARED.get(handler);
 }
 
-/** Of several handlers for one route, the first counts. Throws for a handler that `serve` has not registered. */
+/**
+ * Lists the declarations of an app's routes. If a route has several handlers, the first one counts. Throws if a handler
+ * was not registered through `serve`.
+ */
 export function routesOf(app: Hono): Route[] {
   const handlers = app.routes.filter(({ method }) => method !== "ALL");
   const routes = handlers.map((it) => must(declarationOf(it), `a declaration of ${it.method} ${it.path}`));

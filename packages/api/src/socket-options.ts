@@ -1,4 +1,8 @@
-/** What a WebSocket to another agent needs: this process's credential, and the authorities that it trusts. */
+/**
+ * Builds the options with which this process opens a WebSocket to an agent's API. Like an ordinary API request, the
+ * connection sends the credential of the process's identity, and over HTTPS trusts that identity's CAs besides the
+ * public ones.
+ */
 import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
 import { currentIdentity } from "./client-identity.js";
 
@@ -14,7 +18,7 @@ export async function socketOptions(api: string): Promise<SocketOptions> {
   const headers = authorization === undefined ? {} : { authorization };
   const authorities = api.startsWith("https:") ? currentIdentity()?.authorities() : undefined;
   if (authorities === undefined) return { headers };
-  // Parsing all public authorities blocks the thread for 40 ms.
+  // The TLS context is cached, because parsing all public CAs blocks the thread for 40 ms.
   if (last?.authorities !== authorities)
     last = { authorities, context: createSecureContext({ ca: [...rootCertificates, authorities] }) };
   return { headers, secureContext: last.context };

@@ -1,20 +1,25 @@
-/** The agents that a program has named, in the order in which to ask them, and the way to one of them. */
+/**
+ * Holds the agents that were passed to `connect`, in the order in which the client tries them, and sends an HTTP
+ * request to one of them. An agent that fails moves to the end. There are two orders: reads and writes of rows stay
+ * with the agent that last worked, while app lookups return to a preferred agent once it has recovered.
+ */
 import { Preference } from "./preference.js";
 import type { Fetch } from "./trusting-fetch.js";
 import { jsonOf } from "./values.js";
 
+/** An HTTP request that can be sent to any agent. */
 export interface Ask {
   readonly path: string;
   readonly method?: string;
-  /** Sent as JSON. */
+  /** A body to be sent as JSON. */
   readonly body?: unknown;
-  /** A body that is encoded already. `headers` has its type. */
+  /** A body that is already encoded. Set its content type in `headers`. */
   readonly bytes?: Uint8Array<ArrayBuffer>;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
 export class Agents {
-  /** The order for lists of an app. */
+  /** The order for app lookups. */
   readonly preference: Preference;
   readonly #token: string | undefined;
   readonly #fetch: Fetch;
@@ -27,12 +32,15 @@ export class Agents {
     this.#fetch = fetch;
   }
 
-  /** The order for rows and writes. A failure replaces the list, so it does not disturb the loops of other calls. */
+  /**
+   * The order for reading and writing rows. A failure replaces the array instead of modifying it, so that other calls
+   * can keep iterating over it.
+   */
   get urls(): readonly string[] {
     return this.#urls;
   }
 
-  /** Later calls ask this agent last. */
+  /** Moves a failed agent to the end of the order for later calls. */
   demote(failed: string): void {
     this.preference.noteFailure(failed);
     this.#urls = [...this.#urls.filter((url) => url !== failed), ...this.#urls.filter((url) => url === failed)];

@@ -1,4 +1,9 @@
-/** A request to the first agent that answers. Each call has its own list of agents and its own deadline. */
+/**
+ * Implements the client's failover: it sends a request to one agent after another, until one responds or the call's
+ * deadline passes. A read can always be retried at the next agent. A write is retried only if it certainly did not run,
+ * so that it is never applied twice. A "denial" is an error, such as a rejected token, that another agent might not
+ * give (see `failure.ts`).
+ */
 import type { Agents, Ask } from "./agents.js";
 import {
   errorIn,
@@ -18,12 +23,14 @@ import { LinkedController } from "./signals.js";
 
 export interface Caller {
   readonly agents: Agents;
+  /** The time limit for each agent. */
   readonly timeoutMs: number;
+  /** The time limit for the whole call, across all agents. */
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
 }
 
-/** A whole answer. */
+/** A response whose body has been read completely. */
 export interface Answer {
   readonly status: number;
   readonly headers: Headers;
@@ -31,21 +38,24 @@ export interface Answer {
 }
 
 export interface Call<T> extends Ask {
-  /** It may not run twice. */
+  /** Set for a request that must not run twice. */
   readonly isWrite?: true;
-  /** Only for an app's list, which returns to the agent that was named first: whether that agent's list may replace the present one. */
+  /**
+   * Set only for app lookups, which return to a preferred agent once it has recovered. It says whether that agent's
+   * result, `tried`, is at least as good as the current agent's.
+   */
   readonly isNoWorse?: (tried: T, present: T) => boolean;
-  /** Statuses that are answers, besides those below 300. */
+  /** The HTTP statuses from 300 up that count as results rather than errors. */
   readonly accept?: readonly number[];
-  /** True for an answer with such a status that is no error, even if it has the code of one. */
+  /** Recognises a response with such a status as a result, even if its body has an error code. */
   readonly isAnswer?: (answer: Answer) => boolean;
-  /** Whether the next agent is asked after this error. By default, after every retryable one, and after a denial. */
+  /** Whether to try the next agent after this error. By default, that happens after any retryable error or denial. */
   readonly goesOn?: (error: PatinaError) => boolean;
-  /** If this throws a retryable error, the next agent is asked. */
+  /** Parses the response. If it throws a retryable error, the next agent is tried. */
   readonly read: (answer: Answer) => T;
 }
 
-/** A longer timer would fire at once. */
+/** `setTimeout` fires immediately if its delay is longer than this. */
 const TIMER_MAX_MS = 2 ** 31 - 1;
 
 /** Asks each agent at most once, until one answers. A write goes to the next agent only if it provably did not run. */
@@ -53,7 +63,10 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   const { agents, deadlineMs, signal } = caller;
   const beganMs = performance.now();
   let failed: PatinaError | undefined;
-  /** They lose their place only if another agent accepts the request. A mistake that all agents refuse must not reorder them. */
+  /**
+   * The agents that denied the request. They are demoted only if another agent accepts it, so that a mistake which all
+   * agents reject does not reorder them.
+   */
   const denying: string[] = [];
   for (const url of request.isNoWorse === undefined ? agents.urls : agents.preference.urls) {
     signal?.throwIfAborted();
@@ -87,11 +100,14 @@ export async function callAt<T>(caller: Caller, url: string, request: Call<T>, w
   return outcome.value;
 }
 
-/** Puts the same question to the agents that should have answered it, and does not wait for them. */
+/**
+ * Repeats a lookup in the background at the agents that are preferred to the one that responded, to find out whether
+ * they have recovered.
+ */
 function lookBack<T>(caller: Caller, answered: string, request: Call<T>, present: T): void {
   const { preference } = caller.agents;
   preference.noteAnswer(answered);
-  // Without the call's signal, which a program may abort as soon as it has its answer.
+  // Drop the call's signal, because the application may abort it as soon as it has its result.
   const trying = { ...caller, signal: undefined };
   void preference.tryBetter(answered, async (url) => {
     const outcome = await askOne(trying, url, request, TRIAL_WITHIN_MS);
@@ -114,7 +130,7 @@ async function askOne<T>(
     if (answer.status >= 300 && request.isAnswer?.(answer) !== true) {
       const error = errorIn(answer, answer.text);
       if (isRefusal(error)) return { error, mayHaveRun: false };
-      // Only an agent's own denial proves that nothing has run.
+      // Only a denial by an agent proves that nothing ran. A proxy's error (code `http`) does not.
       const mayHaveRun = request.goesOn !== undefined || !isDenial(error) || error.code === "http";
       if (request.accept?.includes(answer.status) !== true) return { error, mayHaveRun };
     }

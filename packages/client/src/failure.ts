@@ -1,15 +1,26 @@
-/** What a failed request means: whether it may have run, and so whether another agent may get it. */
+/**
+ * Classifies the client's failed requests, so that `call` can decide whether to try another agent. The key question is
+ * whether the request may have run, because a write must not be applied twice. It cannot have run if it was never sent,
+ * or if the agent rejected it up front. Such a rejection is a "refusal" if the agent cannot serve requests right now,
+ * and a "denial" if it does not accept this client.
+ */
 import { errorOf, PatinaError } from "./patina-error.js";
 
-/** An agent gives these errors before it runs anything. It calls itself unreachable once its host is revoked. */
+/**
+ * An agent returns these errors before it runs anything. It returns `agent-unreachable` itself once its host has been
+ * revoked.
+ */
 const REFUSALS = ["not-ready", "too-many", "agent-unreachable"];
-/** An agent gives these errors before it runs anything, and they concern only itself or its cluster. */
+/**
+ * These errors also come before anything runs. They apply only to that agent or its cluster, so another agent may
+ * accept the request.
+ */
 const DENIALS = ["credential-missing", "credential-refused", "right-missing", "origin-refused"];
 /** Node's codes for a certificate that it does not accept. */
 const UNTRUSTED = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
 /** Node's code and messages for a URL that it cannot use. */
 const WRONG_URL = /^ERR_INVALID_URL$|^bad port$|^unknown scheme$/;
-/** Other failures before the first byte of a request. */
+/** Other failures that occur before the first byte of a request is sent. */
 const UNSENT = /^UND_ERR_CONNECT_TIMEOUT$|before secure TLS connection was established/;
 
 export interface Failure {
@@ -17,28 +28,37 @@ export interface Failure {
   readonly mayHaveRun: boolean;
 }
 
-/** A `fetch` throws this if it knows that no byte of the request has left. */
+/** A `fetch` implementation throws this if it knows that no byte of the request was sent. */
 export class NotSent extends Error {}
 
-/** Of an error that an agent has answered with. */
+/** Whether the agent was unable to serve the request, and ran nothing. Use it only for errors from a response. */
 export function isRefusal({ code }: PatinaError): boolean {
   return REFUSALS.includes(code);
 }
 
-/** True if this address turns the request away, although another one may accept it. The code `http` is of a server that is no agent. */
+/**
+ * Whether this address rejects the request, although another might accept it. The code `http` means that the response
+ * came from something other than an agent, such as a proxy.
+ */
 export function isDenial({ code, status, retryable }: PatinaError): boolean {
   const lacksRoute = status === 404 && code === "bad-request";
   return !retryable && (code === "http" || lacksRoute || status === 401 || DENIALS.includes(code));
 }
 
-/** Of the errors of two addresses, the one to throw: an agent's own says more than a proxy's page, and that says more than silence. */
+/**
+ * Chooses which of two addresses' errors to throw. An agent's own error is more informative than a proxy's, which is
+ * more informative than no response.
+ */
 export function moreTelling(earlier: PatinaError | undefined, later: PatinaError): PatinaError {
-  const rankOf = ({ status, code, retryable }: PatinaError): number =>
-    status === 0 ? 0 : 1 + Number(code !== "http") * (retryable ? 2 : 1);
+  const rankOf = ({ status, code, retryable }: PatinaError): number => {
+    if (status === 0) return 0;
+    if (code === "http") return 1;
+    return retryable ? 3 : 2;
+  };
   return earlier === undefined || rankOf(later) >= rankOf(earlier) ? later : earlier;
 }
 
-/** A proxy may answer in the agent's place with a page of its own, and call that a success. */
+/** Detects an HTML page, which a proxy may return in place of the agent's response, even with a success status. */
 export function isWebPage(headers: Headers): boolean {
   return /^text\/html/i.test(headers.get("content-type") ?? "");
 }
@@ -48,7 +68,10 @@ export function webPageAt(url: string, status: number): PatinaError {
   return new PatinaError("http", `${url} answers with a web page instead of Patina's API`, { status, hint });
 }
 
-/** An agent that has not caught up may not know a valid token yet, so its refusal is not the last word. */
+/**
+ * Converts an error response. An agent that has not caught up may not know a valid token yet, so its 401 becomes a
+ * retryable `not-ready`.
+ */
 export function errorIn({ status, headers }: Pick<Response, "status" | "headers">, text: string): PatinaError {
   const error = errorOf(status, text);
   if (status !== 401 || headers.get("patina-caught-up") !== "false") return error;
@@ -56,7 +79,10 @@ export function errorIn({ status, headers }: Pick<Response, "status" | "headers"
   return new PatinaError("not-ready", `the agent has not caught up, and says: ${error.message}`, { status: 503, hint });
 }
 
-/** Of an error that `fetch` has thrown. Browsers give no cause, so there every request may have run. */
+/**
+ * Classifies an error that `fetch` has thrown. Browsers do not reveal the cause, so there every request counts as
+ * possibly run.
+ */
 export function unanswered(url: string, thrown: unknown): Failure {
   const cause = causeOf(thrown);
   const reason = reasonOf(cause);
@@ -66,7 +92,10 @@ export function unanswered(url: string, thrown: unknown): Failure {
   };
 }
 
-/** True for an error of `fetch` that lasts until the program is changed. */
+/**
+ * Whether an error from `fetch` is a configuration mistake that retrying cannot fix, such as an invalid URL or an
+ * untrusted certificate.
+ */
 export function isSetUpWrongly(thrown: unknown): boolean {
   return remedyOf(causeOf(thrown)) !== undefined;
 }
@@ -75,7 +104,10 @@ export function noAgent(): PatinaError {
   return new PatinaError("bad-request", "name at least one agent", { status: 400 });
 }
 
-/** The error of a write that may have run. An agent's own error stays, since it says what happened. */
+/**
+ * Converts the error of a write that may have run into `outcome-unknown`. An agent's own error is kept, because it says
+ * what happened.
+ */
 export function writeError(error: PatinaError): PatinaError {
   const { code, message, status } = error;
   if (code !== "agent-unreachable" && !(code === "http" && (status >= 500 || status < 300))) return error;
@@ -87,7 +119,10 @@ function causeOf(thrown: unknown): unknown {
   return thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause : thrown;
 }
 
-/** A connection to a name with several addresses fails with one error for each, and no message. */
+/**
+ * If a host name has several addresses, a failed connection has no message of its own, but one nested error per
+ * address.
+ */
 function reasonOf(cause: unknown): string {
   if (cause instanceof AggregateError && cause.message === "") return cause.errors.map(reasonOf).join(", ");
   return cause instanceof Error ? cause.message : String(cause);

@@ -1,4 +1,8 @@
-/** An app's list, kept current by a watch, for programs that send requests to its machines. */
+/**
+ * `followApp` provides client-side load balancing for applications that send requests to an app's machines. It keeps
+ * the app's endpoint list up to date through a watch in the background, so that `pick` can choose a machine for each
+ * request without contacting an agent.
+ */
 import { estimatedAgeMs, ListAge } from "./list-age.js";
 import { type Patina, readerOf, type Schema } from "./patina.js";
 import { PatinaError } from "./patina-error.js";
@@ -10,18 +14,22 @@ import { pause, RETRY_MAX_MS, warn } from "./streams.js";
 import { AGE } from "./watching.js";
 
 export interface FollowedApp {
-  /** The last list that an agent has given. It stays while no agent answers, or none can tell where the app runs. */
+  /** The latest endpoint list. It is kept while no agent is reachable, or none can tell where the app runs. */
   readonly endpoints: readonly Endpoint[];
   /**
-   * The machine for the next request, by the shares. For a retry, pass those that have failed: it gives another one with a share, and
-   * then those of the next regions. Undefined if none is left.
+   * Chooses the machine for the next request, according to each machine's share of the traffic. For a retry, pass the
+   * machines that have failed. It then returns another machine that has a share, and after those the machines of the
+   * next regions. Undefined if none is left.
    */
   pick(tried?: readonly Endpoint[]): Endpoint | undefined;
-  /** Ends the watch. The last list stays. */
+  /** Stops the watch. The last endpoint list remains available. */
   close(): void;
 }
 
-/** What `followApp` returns. `FollowedApp` gains no members, since programs implement it for their tests. */
+/**
+ * What `followApp` returns. New members are added here, because adding them to `FollowedApp` would break users' test
+ * doubles.
+ */
 export interface LiveApp extends FollowedApp {
   /** The list has every change that is older than this. It keeps growing while no agent confirms the list. */
   readonly ageMs: number;
@@ -34,13 +42,18 @@ export interface LiveApp extends FollowedApp {
   reportFailure(machine: Endpoint): void;
 }
 
-/** Waits for the app's first list, which is empty if it runs nowhere. Until then it throws what `watch` throws. */
+/**
+ * Starts following an app, and waits for its first endpoint list, which is empty if the app runs nowhere. Until then,
+ * it throws the errors of `watch`.
+ */
 export function followApp<Tables extends Schema>(
   patina: Patina<Tables>,
   app: string,
   options?: WatchOptions,
 ): Promise<LiveApp>;
-/** `ReturnType` reads the last signature, and programs give that type to their stand-ins. */
+/**
+ * This overload exists because `ReturnType` uses the last signature, and users give that type to their test doubles.
+ */
 export function followApp<Tables extends Schema>(
   patina: Patina<Tables>,
   app: string,
@@ -56,7 +69,7 @@ export async function followApp<Tables extends Schema>(
   const { signal } = closing;
   const watching = { ...options, signal, [AGE]: age };
   let [hasList, isComplete] = [false, false];
-  /** Only the watch of a stand-in leaves the age to this function. */
+  /** A fallback for a test double's `watch`, which does not update `age`. */
   const estimate = new ListAge();
   let onList = (): void => undefined;
   const firstList = new Promise<void>((resolve) => (onList = resolve));
@@ -70,10 +83,11 @@ export async function followApp<Tables extends Schema>(
           [hasList, isComplete, isReported] = [true, placement.complete === true, false];
           onList();
         }
-        return; // Only the watch of a stand-in ends.
+        return; // A real watch never finishes, but a test double's may.
       } catch (thrown) {
         if (!hasList || signal.aborted || !(thrown instanceof PatinaError)) throw thrown;
-        // Nobody could catch it now, and a refused token may be extended.
+        // Report the error and retry. `followApp` has returned, so nobody could catch it, and even a rejected token may
+        // be extended later.
         if (reader?.onRetry !== undefined) reader.onRetry(thrown);
         else if (!isReported) warn(thrown);
       }
@@ -82,7 +96,8 @@ export async function followApp<Tables extends Schema>(
   };
   const running = keepCurrent().finally(() => closing.release());
   await Promise.race([firstList, running]);
-  // A mistake in the program's `onRetry` must not freeze the list in silence.
+  // Let other errors, such as a bug in the user's `onRetry`, become unhandled rejections. Otherwise the list would
+  // freeze unnoticed.
   void running.catch((thrown: unknown) => {
     if (!signal.aborted) throw thrown;
   });

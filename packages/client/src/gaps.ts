@@ -1,22 +1,34 @@
-/** Compares what two agents' lists of an app lack. An agent that is stale or cut off must not replace a current one, or hold on to a watch. */
+/**
+ * Compares two agents' endpoint lists for an app, so that the client can decide whether to switch agents. `present` is
+ * the list from the agent in use, and `tried` is from a candidate. Lists are compared by their age and by their "gaps",
+ * such as missing or stale regions. The client must neither switch to an agent that is stale or partitioned, nor keep a
+ * watch at one when a better agent is available.
+ */
 import type { EndpointList, PlacedRegion, Placement } from "./placement.js";
 
 export type Listing = Partial<
   Pick<Placement, "complete" | "endpoints" | "missing" | "regions"> & Pick<EndpointList, "ageMs">
 >;
 
-/** Of two lists with the same gaps, one is better if it is younger by this much. Half of it still counts as equal, so that no watch flaps. */
+/**
+ * Of two lists with the same gaps, the candidate is better if it is younger by more than this, and worse if it is older
+ * by more than half of this. The margin keeps a watch from flapping between agents.
+ */
 export const YOUNGER_BY_MS = 10_000;
 
 const INCOMPLETE = "incomplete list";
 const NO_LIST = "no list";
-/** Agents write a name in parentheses for regions that they cannot name, as when no router answers. */
+/**
+ * An agent that does not know which regions are missing, for example without a router, reports a placeholder in
+ * parentheses. All placeholders count as this one gap.
+ */
 const UNNAMED = "unnamed regions";
 
 export function isCurrent({ grade }: PlacedRegion): boolean {
   return grade !== "stale" && grade !== "expired";
 }
 
+/** Lists what a response lacks: the names of missing and stale regions, and the special gaps above. */
 export function gapsOf({ complete, endpoints, missing = [], regions = [] }: Listing): string[] {
   const stale = regions.filter(({ grade }) => grade === "stale");
   return [
@@ -26,12 +38,15 @@ export function gapsOf({ complete, endpoints, missing = [], regions = [] }: List
   ];
 }
 
-/** While a region is lost, all lists are incomplete. So the test is not whether the tried list lacks anything, but anything more. */
+/**
+ * Whether `tried` has no gap that `present` does not have too. Requiring no gaps at all would not work, because every
+ * list is incomplete while a region is lost.
+ */
 export function isNoWorse(tried: Listing, present: Listing): boolean {
   return gapsOf(tried).every((gap) => lacks(present, gap));
 }
 
-/** An agent that cannot name what it lacks may lack any region that it does not list as current. */
+/** Whether the list has this gap. A list with unnamed missing regions may lack any region that it does not include. */
 function lacks(list: Listing, gap: string): boolean {
   const gaps = gapsOf(list);
   const isUnlisted = gap !== NO_LIST && list.regions?.every(({ region }) => region !== gap) === true;
@@ -39,8 +54,8 @@ function lacks(list: Listing, gap: string): boolean {
 }
 
 /**
- * Compares two answers of `/endpoints`. `present` also has the regions of its watch. Without `hasNear`, each agent orders the regions from
- * its own place.
+ * Rates the candidate's `/endpoints` response against the current one. `present` also has the regions from its watch.
+ * `hasNear` says whether the client passed `near`; without it, each agent orders the regions from its own location.
  */
 export function compare(tried: Listing, present: Listing, hasNear: boolean): "better" | "same" | "worse" {
   if (tried.endpoints === undefined) return "worse";
@@ -48,12 +63,14 @@ export function compare(tried: Listing, present: Listing, hasNear: boolean): "be
   if (!isNoWorse(tried, present)) return "worse";
   const youngerMs = present.ageMs === undefined ? 0 : present.ageMs - (tried.ageMs ?? 0);
   const hasRegion = (name: string): boolean => tried.endpoints?.some(({ region }) => region === name) === true;
-  // Only the gaps that `/endpoints` reports count here, since the tried agent has not given its regions.
+  // Only the gaps that `/endpoints` reports count here, because the candidate's response has no `regions` to compare.
   const hasFewerGaps = !isNoWorse({ ...present, regions: [] }, tried);
   if (!hasFewerGaps && youngerMs < -YOUNGER_BY_MS / 2) return "worse";
-  // A list is also younger if its agent has merely never heard of the old regions.
+  // The candidate must have the same regions. Its list would also look younger if it had simply never heard of the
+  // outdated ones.
   const isYounger = youngerMs > YOUNGER_BY_MS && present.endpoints.every(({ region }) => hasRegion(region));
-  // An agent in another region must not draw the traffic away from current machines nearby.
+  // Switching to an agent in another region must not draw traffic away from nearby machines that are healthy and up to
+  // date.
   const [near, first] = [present.endpoints[0], tried.endpoints[0]];
   const isNearCurrent = present.regions?.some((it) => it.region === near?.region && isCurrent(it)) === true;
   const isNearWell = near?.health === "passing" && isNearCurrent && hasRegion(near.region);

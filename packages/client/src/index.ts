@@ -1,12 +1,12 @@
 /**
- * A client for programs that use Patina, in Node and in browsers, without dependencies:
+ * The client library for applications that use Patina. It runs in Node.js and in browsers, and has no dependencies:
  *
  *   const patina = connect(["https://worker-1:8080", "https://worker-2:8080"], { token, ca });
  *   const hello = await followApp(patina, "hello");
  *   const machine = hello.pick(); // For each request.
  *
- * The client owns failover between agents, and the choice of a machine for each request. It is published, so it must not import
- * another package, or remove anything that a release has exported.
+ * The client fails over between agents, and chooses a machine for each request. The package is published, so it must
+ * not import other packages, or remove anything that a release has exported.
  */
 export { followApp, type FollowedApp, type LiveApp } from "./followed-app.js";
 export { holdLease, type Lease } from "./lease.js";

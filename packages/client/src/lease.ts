@@ -1,4 +1,8 @@
-/** A scheduler's lease. While the program runs, it renews the lease at its worker's agent. When it dies, its rows stop passing. */
+/**
+ * Lets a scheduler that writes its own machine rows hold a lease on them. `holdLease` renews the lease at the worker's
+ * agent for as long as the scheduler runs. If the scheduler dies, the lease expires and its machines count as
+ * unhealthy, because nothing is keeping their rows up to date.
+ */
 import { call, type Caller } from "./calls.js";
 import { type Patina, readerOf, type Schema } from "./patina.js";
 import { PatinaError } from "./patina-error.js";
@@ -9,18 +13,24 @@ export interface Lease {
   readonly worker: string;
   /** `WORKER/NAME/`. The lease covers the machines of that worker whose ids begin with it. */
   readonly prefix: string;
-  /** Stops renewing. The lease expires after ten seconds, unless the next run of the program holds it by then. */
+  /** Stops renewing. The lease expires after ten seconds, unless a restarted scheduler has taken it by then. */
   close(): void;
-  /** Stops renewing, and removes the lease. Delete its rows first: those that remain pass by their state alone. */
+  /**
+   * Stops renewing, and removes the lease. Delete its rows first, because any started machines that remain count as
+   * healthy without a lease.
+   */
   release(): Promise<void>;
 }
 
 /** A lease lasts ten seconds, so it survives a renewal that times out. */
 const RENEW_EVERY_MS = 2000;
 const ANSWER_WITHIN_MS = 4000;
-/** `patina register` renews these by the same route, so an agent cannot refuse them. */
+/**
+ * The lease names of `patina register`. The client has to reject them, because registrars use the same route, so the
+ * agent cannot.
+ */
 const REGISTRARS = /^(docker|file|consul|k8s:.*)$/s;
-/** A URL cannot have these as a part of its path. */
+/** An empty name, `.` and `..` cannot be a segment of a URL's path. */
 const NO_SEGMENT = /^\.{0,2}$/;
 
 /**
@@ -51,7 +61,8 @@ export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, n
     if (ended.aborted) clearInterval(timer);
     else renewal ??= keep().finally(() => (renewal = undefined));
   }, RENEW_EVERY_MS);
-  // A program that has nothing else to do must exit, and lose its lease. In a browser, a timer is a number.
+  // The timer must not keep an otherwise finished process alive, and its lease with it. In browsers, timers have no
+  // `unref`.
   (timer as { unref?: () => void }).unref?.();
   return {
     worker,
@@ -59,13 +70,14 @@ export async function holdLease<Tables extends Schema>(patina: Patina<Tables>, n
     close: () => closed.abort(),
     release: async () => {
       closed.abort();
-      await renewal; // If it arrived later, it would take the lease again.
+      await renewal; // A renewal that arrived after the deletion would recreate the lease.
       const request = { path: `${path}?worker=${encodeURIComponent(worker)}`, method: "DELETE", read: () => undefined };
       await call({ ...reader, signal: undefined }, request);
     },
   };
 }
 
+/** Checks that this client can hold a lease with this name, and returns the client's internal settings. */
 function checked(patina: object, name: string): NonNullable<ReturnType<typeof readerOf>> {
   const refusal = (message: string, hint: string): PatinaError =>
     new PatinaError("bad-request", message, { status: 400, hint });
@@ -83,7 +95,7 @@ function checked(patina: object, name: string): NonNullable<ReturnType<typeof re
   return reader;
 }
 
-/** Returns the agent's worker. */
+/** Takes or renews the lease, and returns the name of the agent's worker. */
 async function renew(caller: Caller, path: string): Promise<string> {
   return call(caller, {
     path,

@@ -1,11 +1,14 @@
-/** An error of an agent, or of the way to it. Programs match on `code`, which never changes its meaning. */
+/**
+ * The error that the client throws, both for an agent's error response and for a failure to reach an agent.
+ * Applications should match on `code`, whose meaning never changes, rather than on the message.
+ */
 export class PatinaError extends Error {
   readonly code: string;
   /** The HTTP status; 0 if no agent answered. */
   readonly status: number;
   readonly hint: string | undefined;
 
-  /** The `cause` of an agent's error is its whole problem document. */
+  /** For an agent's error response, `cause` is the whole parsed body. */
   constructor(
     code: string,
     message: string,
@@ -25,7 +28,10 @@ export class PatinaError extends Error {
   }
 }
 
-/** Of a problem document (RFC 9457), or of any other text. */
+/**
+ * Builds an error from a response body, which is normally a problem document (RFC 9457). Any other body gets the code
+ * `http`.
+ */
 export function errorOf(status: number, text: string): PatinaError {
   let problem: { code?: string; detail?: string; hint?: string } | null | undefined;
   try {

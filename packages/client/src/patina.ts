@@ -1,4 +1,8 @@
-/** What a program does with Patina: resolve and watch apps, query and follow rows, write objects. */
+/**
+ * The main interface of Patina's client library. `connect` takes the URLs of one or more agents, and returns a client
+ * that resolves and watches apps, runs SQL queries and live queries, and writes rows. The client fails over between the
+ * agents by itself.
+ */
 import { Agents } from "./agents.js";
 import { call } from "./calls.js";
 import { PatinaError } from "./patina-error.js";
@@ -12,22 +16,25 @@ import { statementOf } from "./values.js";
 import { watch } from "./watching.js";
 
 export interface CallOptions {
-  /** For one request at one agent; 10 s if left out. */
+  /** The timeout for one request to one agent. The default is 10 s. */
   readonly timeoutMs?: number;
-  /** For one call at all agents together. If left out, each agent gets its `timeoutMs`. */
+  /** The time limit for a whole call, across all agents. By default, each agent gets its full `timeoutMs`. */
   readonly deadlineMs?: number;
-  /** Ends calls and streams with its reason. A write that may have arrived ends with `outcome-unknown`. */
+  /**
+   * Aborts calls and streams with the signal's reason. A write that may already have arrived fails with
+   * `outcome-unknown`.
+   */
   readonly signal?: AbortSignal;
-  /** Takes rows also from an agent that has not caught up since its start, and may lack any of them. */
+  /** Also accepts rows from an agent that has not caught up since it started, and so may lack any of them. */
   readonly acceptBehind?: boolean;
-  /** Gets each error after which a stream is opened again. If left out, Node prints one warning for each outage. */
+  /** Called with each error after which a stream reconnects. By default, Node prints one warning per outage. */
   readonly onRetry?: (error: PatinaError) => void;
 }
 
 export interface ConnectOptions extends CallOptions {
-  /** From `patina token create`. */
+  /** An API token, as printed by `patina token create`. */
   readonly token?: string;
-  /** The content of the cluster's `ca.crt`. Only in Node, and not together with `fetch`. */
+  /** The content of the cluster's `ca.crt`. It works only in Node, and cannot be combined with `fetch`. */
   readonly ca?: string | Uint8Array;
   /** Replaces the global `fetch`, for example to use a client certificate. */
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
@@ -37,21 +44,28 @@ export interface ConnectOptions extends CallOptions {
 export type Schema = Readonly<Record<string, object>>;
 
 export interface Table<Row> {
-  /** Undefined if there is no such object. `tag` is for `ifMatch`. */
+  /** Reads a row by its key, or returns undefined if there is none. Pass `tag` as `ifMatch` for a conditional write. */
   get(key: Partial<Row>): Promise<{ readonly row: Row; readonly tag: string | undefined } | undefined>;
-  /** Replaces the whole object. With `ifMatch` it fails with `version-mismatch` if the object has changed since. */
+  /**
+   * Replaces the whole row. With `ifMatch`, it fails with `version-mismatch` if the row has changed since it was read.
+   */
   put(row: Partial<Row>, options?: { readonly ifMatch?: string }): Promise<void>;
   delete(key: Partial<Row>): Promise<void>;
 }
 
 export interface Patina<Tables extends Schema> {
-  /** Throws a retryable `app-unknown` if no region could say where the app is. */
+  /**
+   * Looks up an app's regions and machines. Throws a retryable `app-unknown` if no region could say where the app is.
+   */
   resolve(app: string, options?: ResolveOptions): Promise<Placement>;
-  /** Yields the whole present placement, now and after every change. Leave the loop to end it. `followApp` picks from its machines. */
+  /**
+   * Yields the app's whole placement, now and after every change, until you leave the loop. To pick machines for
+   * requests, use `followApp`.
+   */
   watch(app: string, options?: WatchOptions): AsyncGenerator<Placement, void, void>;
   /** Runs a SELECT: patina.query`SELECT * FROM machines WHERE app = ${app}`. */
   query<Row = Record<string, unknown>>(sql: TemplateStringsArray, ...values: readonly unknown[]): Promise<Row[]>;
-  /** Yields all rows of a SELECT in its order, now and after every change. Each result is that of one commit. */
+  /** Yields all rows of a SELECT in its order, now and after every change. No result shows half of a transaction. */
   live<Row = Record<string, unknown>>(
     sql: TemplateStringsArray,
     ...values: readonly unknown[]
@@ -61,23 +75,33 @@ export interface Patina<Tables extends Schema> {
   table<Name extends keyof Tables & string>(name: Name): Table<Tables[Name]>;
 }
 
-/** What `connect` returns. Neither this nor `Patina` gains methods, since programs implement them for their tests. */
+/**
+ * What `connect` returns. No methods will be added to this interface or to `Patina`, because users implement them as
+ * test doubles.
+ */
 export interface Client<Tables extends Schema> extends Patina<Tables> {
-  /** Where to connect, in all regions, from the agent's memory. Throws `app-unknown` like `resolve`. */
+  /** Lists the app's endpoints in all regions, from the agent's cache. Throws `app-unknown` like `resolve`. */
   endpoints(app: string, options?: EndpointsOptions): Promise<EndpointList>;
 }
 
 type AnyTables = Record<string, Record<string, unknown>>;
 
 const TIMEOUT_MS = 10_000;
+/** The internals of each client, kept outside the object so that they are not part of its interface. */
 const MADE = new WeakMap<object, { readonly reader: Reader; readonly options: CallOptions }>();
 
-/** `urls`: agents of one region for its rows, or global ones. When one does not answer, the next one is asked. Name the nearest first. */
+/**
+ * Creates a client. `urls` are either agents of one region, which also give access to its rows, or routers. List the
+ * nearest first. If an agent does not respond, the next one is asked.
+ */
 export function connect<Tables extends Schema = AnyTables>(
   urls: string | readonly string[],
   options?: ConnectOptions,
 ): Client<Tables>;
-/** `ReturnType` reads the last signature, and programs give that type to their stand-ins. */
+/**
+ * This overload keeps `ReturnType<typeof connect>` equal to `Patina`, because users give that type to their test
+ * doubles.
+ */
 export function connect<Tables extends Schema = AnyTables>(
   urls: string | readonly string[],
   options?: ConnectOptions,
@@ -90,7 +114,7 @@ export function connect<Tables extends Schema>(
     const hint = "Let your fetch trust the authority, and leave ca out.";
     throw new PatinaError("bad-request", "ca has no effect on a fetch of your own", { status: 400, hint });
   }
-  // `fetch` would refuse it with an error that quotes it, and looks like a failure of the network.
+  // `fetch` would reject such a token with an error that reveals it, and that looks like a network failure.
   if (token !== undefined && /[^ -~]/.test(token.trim())) {
     const hint = "Pass only the line that `patina token create` has printed.";
     throw new PatinaError("bad-request", "the token has a line break or another character that no token has", {
@@ -103,8 +127,8 @@ export function connect<Tables extends Schema>(
 }
 
 /**
- * The same client with other options: withOptions(patina, { signal }).query`…`. It is no method, since programs implement `Patina` for
- * their tests. Such a stand-in is returned as it is.
+ * Returns the same client with other options: withOptions(patina, { signal }).query`…`. This is a function rather than
+ * a method, so that users' test doubles of `Patina` need not implement it. A test double is returned unchanged.
  */
 export function withOptions<Tables extends Schema>(patina: Client<Tables>, options: CallOptions): Client<Tables>;
 export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables>;
@@ -113,7 +137,7 @@ export function withOptions<Tables extends Schema>(patina: Patina<Tables>, optio
   return made === undefined ? patina : clientOf(made.reader.agents, { ...made.options, ...options });
 }
 
-/** For the functions that take a client. Undefined for a stand-in. */
+/** Gives functions such as `transact` access to a client's agents and options. Returns undefined for a test double. */
 export function readerOf(patina: object): Reader | undefined {
   return MADE.get(patina)?.reader;
 }

@@ -1,17 +1,26 @@
 /**
- * Chooses the machine for a request, by the shares of an app's list. It avoids machines that the caller has reported as failed, but only in
- * favour of other machines of the same region: one caller's failures never move traffic between regions, and never leave a pick empty.
+ * Client-side load balancing: picks the machine for each request according to the traffic shares in an app's endpoint
+ * list. Machines that the caller has reported as failed are avoided, but only in favour of other machines in the same
+ * region. One client's failures therefore never move traffic between regions, and never leave it without a machine.
  */
 import type { Endpoint } from "./placement.js";
 
-/** How long a failed machine gets no first tries. By then a machine that has really died has usually left the list. */
+/**
+ * How long first attempts avoid a failed machine. By then, a machine that has really died has usually left the list.
+ */
 export const AVOID_FOR_MS = 10_000;
-/** Retries avoid it for longer, so that one request does not use up its tries on several machines that are still dead. */
+/**
+ * Retries avoid a failed machine for longer, so that one request does not spend all its attempts on machines that are
+ * still dead.
+ */
 export const RETRIES_AVOID_FOR_MS = 60_000;
 /** The number of failed addresses that are remembered. Beyond it, the oldest failure is forgotten. */
 export const FAILURES_MAX = 1024;
 
-/** Steps of this size spread any number of turns evenly over the shares, so a canary never gets a run of requests. */
+/**
+ * Stepping by the golden ratio spreads any number of picks evenly over the shares, so a canary never gets a burst of
+ * requests.
+ */
 const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
 
 /** A machine with its part of the traffic, relative to the other parts. */
@@ -20,7 +29,7 @@ interface Slice {
   readonly part: number;
 }
 
-/** Machines that divide the range from 0 to the last of `ends` among them. */
+/** A table for weighted selection. `ends` holds the running totals of the machines' parts. */
 interface Wheel {
   readonly machines: readonly Endpoint[];
   readonly ends: readonly number[];
@@ -33,7 +42,9 @@ export class Picker {
   readonly #failures = new Map<string, number>();
   /** The wheel for first tries. It is built again after a change, or when a failure expires. */
   #first: { readonly wheel: Wheel; readonly untilMs: number } | undefined;
-  /** Proxies that start together begin with different machines. */
+  /**
+   * The position on the wheel. It starts at random, so that proxies that start together begin with different machines.
+   */
   #turn = Math.random();
 
   constructor(now = (): number => performance.now()) {
@@ -58,6 +69,7 @@ export class Picker {
     this.#first = undefined;
   }
 
+  /** `tried` lists the machines that this request has already used, and is empty for a first attempt. */
   pick(tried: readonly Endpoint[]): Endpoint | undefined {
     const nowMs = this.#now();
     if (tried.length === 0) return machineAt(this.#firstWheel(nowMs), (this.#turn = (this.#turn + GOLDEN_STEP) % 1));
@@ -77,7 +89,10 @@ export class Picker {
     return this.#first.wheel;
   }
 
-  /** Gives the parts of machines that have failed after `sinceMs` to the rest of their region. A region without any other keeps them all. */
+  /**
+   * Gives the traffic of machines that failed after `sinceMs` to the rest of their region. If all of a region's
+   * machines failed, all are kept.
+   */
   #withoutFailed(slices: readonly Slice[], sinceMs: number): readonly Slice[] {
     if (this.#failures.size === 0) return slices;
     const isWell = ({ machine }: Slice): boolean => (this.#failures.get(addressOf(machine)) ?? -Infinity) <= sinceMs;

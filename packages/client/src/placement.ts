@@ -1,16 +1,22 @@
-/** Where an app runs, as `/v1/openapi.json` describes it. */
+/**
+ * The client's types for the responses that say where an app runs, as `/v1/openapi.json` describes them. A placement
+ * lists the app's regions with their machine rows, and an endpoint is an address to connect to. `placementAfter` keeps
+ * a placement up to date from the events of a watch.
+ */
 export interface Endpoint {
   readonly id: string;
   readonly region: string;
   readonly host: string;
   readonly port?: number;
   readonly worker?: string;
-  /** `critical`: the machine's worker, registrar or region is silent. */
+  /** `critical` means that the machine's worker, registrar or region is unreachable. */
   readonly health: "passing" | "critical";
   readonly tags?: readonly string[];
-  /** It counts within the machine's region. Left out if it is 1. */
+  /** The weight relative to the other machines in the region. Omitted if it is 1. */
   readonly weight?: number;
-  /** Its part of the traffic, from 0 to 1. Left out while the usable machines of the first region get equal parts. */
+  /**
+   * The machine's share of the traffic, from 0 to 1. Omitted while the first region's usable machines get equal shares.
+   */
   readonly share?: number;
 }
 
@@ -21,13 +27,16 @@ interface Out {
   /** The whole region is drained. */
   readonly drained?: true;
   readonly workers?: Readonly<Record<string, "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed">>;
-  /** Silent registrars, as the beginnings of their rows' ids. */
+  /** Registrars whose leases have expired, given as the prefixes of their rows' ids. */
   readonly registrars?: readonly string[];
   /** By worker, the ids of machines that came from a former host of that name. */
   readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
-  /** Silent workers that have been gone for over an hour. */
+  /** Workers that have been unreachable for over an hour. */
   readonly departed?: readonly string[];
-  /** Running workers whose machines yield to others of the region, each with the cause: `late`, `returning` or `flapping`. */
+  /**
+   * Running workers whose machines are avoided in favour of others in the region, each with the cause: `late`,
+   * `returning` or `flapping`.
+   */
   readonly unconfirmed?: Readonly<Record<string, string>>;
   /** By id, the failed check of a stopped machine. */
   readonly checks?: Readonly<Record<string, string>>;
@@ -54,37 +63,40 @@ export interface PlacedRegion {
   readonly ageMs: number;
   readonly source: "region" | "kept" | "index";
   readonly instances: readonly Row[];
-  /** The number of further machines, in an app that is too large. */
+  /** The number of machines that were omitted because the app is too large. */
   readonly leftOut?: number;
   /** The rows lack long values or some columns, since the app is too large. */
   readonly shortened?: true;
-  /** By column, the workers in it that are down or drained. `endpoints` takes this and the next two into account. */
+  /**
+   * The workers that are down or drained, by the column that names them. `endpoints` already accounts for `hosts`,
+   * `out` and `moves`.
+   */
   readonly hosts?: Readonly<Record<string, Readonly<Record<string, "dead" | "left">>>>;
   readonly out?: Out;
-  /** By the machine's id. */
+  /** Moves between regions, by machine id. */
   readonly moves?: Readonly<Record<string, MoveNote>>;
   /** Workers whose writes arrive late. `maxAge` leaves their machines out of `endpoints()`. */
   readonly lateWorkers?: readonly string[];
-  /** Only for a region that has fallen silent. It ranks behind the others. */
+  /** Set if the region is unreachable, or has only just returned. It then ranks behind the other regions. */
   readonly contact?: "lost" | "returning";
-  /** Less than half of its agents is left. It keeps its rank although `contact` says `returning`. */
+  /** Fewer than half of the region's agents are left. It keeps its rank although `contact` says `returning`. */
   readonly minority?: true;
-  /** Regions that rank before this one, although it is nearer. */
+  /** The regions that rank before this one although they are farther away. */
   readonly nearerThan?: readonly string[];
   readonly note?: string;
 }
 
 export interface Placement {
   readonly app: string;
-  /** `absent` is certain. */
+  /** `absent` means that every region is known not to have the app. */
   readonly result: "found" | "absent";
   /** The nearest region first. */
   readonly regions: readonly PlacedRegion[];
-  /** Where to connect; undefined if no region has told its machines. */
+  /** Where to connect. Undefined if no region has reported its machines. */
   readonly endpoints?: readonly Endpoint[];
-  /** False if a region did not answer, and may have more. */
+  /** False if a region did not respond, and may have more machines. */
   readonly complete?: boolean;
-  /** The regions that did not answer. Not in a watch. */
+  /** The regions that did not respond. Watches omit this field. */
   readonly missing?: EndpointList["missing"];
   /** Only for a request that waits for a write: whether a region with that write has answered. */
   readonly hasWaited?: boolean;
@@ -92,11 +104,11 @@ export interface Placement {
 
 export interface EndpointList {
   readonly app: string;
-  /** `absent` is certain. */
+  /** `absent` means that every region is known not to have the app. */
   readonly result: "found" | "absent";
   /** The nearest region first. Machines of a lost region come last, as `critical`. */
   readonly endpoints: readonly Endpoint[];
-  /** False if a region did not answer, and may have more. */
+  /** False if a region did not respond, and may have more machines. */
   readonly complete: boolean;
   /** The list has every change that is older than this. */
   readonly ageMs: number;

@@ -1,23 +1,25 @@
 /**
- * The order in which agents are asked for an app's list. An agent orders regions from its own place, so a list returns to the first agent
- * that a program has named. No call waits to find out whether that one is back: a trial beside the call does.
+ * Decides the order in which the client asks agents for an app's endpoint list. Each agent sorts regions by their
+ * distance from itself, so after a failover the client should return to the first agent that the user listed. No call
+ * waits to find out whether that agent is back. A background request, called a trial, checks instead.
  */
 
 /** The pause before each trial of an agent that has failed. */
 export const TRIAL_EVERY_MS = 2000;
-/** A trial keeps a finished program running for at most this time. */
+/** A trial's timeout, which also limits how long it can keep a finished process from exiting. */
 export const TRIAL_WITHIN_MS = 5000;
 
 export class Preference {
+  /** The agents' URLs, in the user's order. */
   readonly named: readonly string[];
-  /** When each may be tried again, in the order of their failures. */
+  /** When each failed agent may be tried again, in the order of their failures. */
   readonly #failed = new Map<string, number>();
 
   constructor(named: readonly string[]) {
     this.named = named;
   }
 
-  /** As they were named, but those that have failed come last. */
+  /** The agents in the user's order, except that failed agents come last. */
   get urls(): readonly string[] {
     return [...this.named.filter((url) => !this.#failed.has(url)), ...this.#failed.keys()];
   }
@@ -31,12 +33,15 @@ export class Preference {
     this.#failed.delete(url);
   }
 
-  /** True if an agent that was named before this one answers. */
+  /** Whether an agent that is listed before this one is believed to be working. */
   hasBetter(url: string): boolean {
     return this.before(url).some((better) => !this.#failed.has(better));
   }
 
-  /** Tries the failed agents that were named before this one. Each has one trial at a time, whichever call begins it. */
+  /**
+   * Runs trials of the failed agents that are listed before this one. Each agent has at most one trial at a time,
+   * across all calls.
+   */
   async tryBetter(url: string, answers: (url: string) => Promise<boolean>): Promise<void> {
     const due = this.before(url).filter((better) => (this.#failed.get(better) ?? Infinity) <= performance.now());
     const trials = due.map(async (better) => {

@@ -1,4 +1,8 @@
-/** Reads rows: by a query, by a live query, or by their key. */
+/**
+ * Implements the client's three ways of reading rows: a single SQL query, a live query that yields its result after
+ * every change, and a lookup by key. Unless `acceptBehind` is set, each request requires an agent that has caught up
+ * with its cluster.
+ */
 import type { Ask } from "./agents.js";
 import { type Answer, call } from "./calls.js";
 import { errorOf, PatinaError } from "./patina-error.js";
@@ -19,7 +23,7 @@ interface QueryEvent {
   readonly hint?: string;
 }
 
-/** Errors that end a stream, after which the next request either continues or is refused for good. */
+/** A live query reconnects after these errors. The next request then either continues it, or fails permanently. */
 const PASSING = ["not-ready", "internal", "subscription-unknown"];
 
 export async function query<Row>(reader: Reader, statement: Statement): Promise<Row[]> {
@@ -32,10 +36,10 @@ function rowsIn<Row>(answer: Answer): Row[] {
   return rows.map((cells) => objectOf<Row>(columns, cells));
 }
 
-/** Throws the error of the last line, and fails for a result that is not whole. */
+/** Parses a query's response. Throws if it ends with an error, or is truncated. */
 export function resultIn({ text }: Answer): { columns: string[]; rows: unknown[][] } {
   const result = { columns: [] as string[], rows: [] as unknown[][] };
-  // A proxy may end an answer tidily in the middle of a line.
+  // Ignore an unterminated last line, because a proxy may cut a response short without any error.
   for (const line of text.split("\n").slice(0, -1)) {
     const { error, code = "sql-error", hint, ...event } = JSON.parse(line) as QueryEvent;
     if (error !== undefined) throw new PatinaError(code, error, { status: code === "not-ready" ? 503 : 400, hint });
@@ -46,7 +50,10 @@ export function resultIn({ text }: Answer): { columns: string[]; rows: unknown[]
   throw new Error("its answer ends before the last row");
 }
 
-/** Continues after the last change that it has seen. If the agent no longer knows that, it starts over. */
+/**
+ * Runs a live query. After a disconnect, it resumes from the last change, or starts over if the agent no longer knows
+ * the query.
+ */
 export async function* live<Row>(reader: Reader, statement: Statement): AsyncGenerator<Row[], void, void> {
   const [rows, headers] = [new LiveRows(), headersOf(reader)];
   const opened: { id?: string | undefined; isMarked?: boolean } = {};
@@ -57,7 +64,7 @@ export async function* live<Row>(reader: Reader, statement: Statement): AsyncGen
   };
   const onOpen = (answered: Headers): void => {
     const id = answered.get("corro-query-id") ?? undefined;
-    if (id !== opened.id) rows.lastChange = 0; // The numbers of another query mean nothing in this one.
+    if (id !== opened.id) rows.lastChange = 0; // Change numbers are valid only within one query.
     Object.assign(opened, { id, isMarked: answered.has("patina-marks") });
   };
   const isMended = ({ code }: PatinaError): boolean => {
@@ -66,7 +73,7 @@ export async function* live<Row>(reader: Reader, statement: Statement): AsyncGen
     return isForgotten;
   };
   for await (const events of follow(reader, { next, onOpen, isMended, read: (all) => all as LiveEvent[] })) {
-    // Agents of earlier releases send no marks.
+    // Yield at the last `mark` event, where no transaction is half applied. Agents of earlier releases send no marks.
     const last = opened.isMarked === true ? events.findLastIndex((event) => "mark" in event) : events.length - 1;
     for (const [at, event] of events.entries()) {
       rows.take(event);

@@ -1,4 +1,7 @@
-/** Asks once where an app runs. */
+/**
+ * Implements the client's one-off lookups of where an app runs. `resolve` returns the app's regions with their rows,
+ * and `endpoints` returns only the addresses to connect to. Watches reuse the functions that build the requests.
+ */
 import { type Answer, type Call, call, type Caller } from "./calls.js";
 import { errorOf, PatinaError } from "./patina-error.js";
 import { isNoWorse, type Listing } from "./gaps.js";
@@ -21,9 +24,9 @@ export interface WatchOptions extends Omit<ResolveOptions, "maxAge"> {
 }
 
 export interface EndpointsOptions extends WatchOptions {
-  /** Refuses a list that is older than so many seconds. Give at least 2. */
+  /** Rejects a list that is older than this many seconds. Use at least 2. */
   readonly maxAge?: number;
-  /** Only so many machines, the nearest first. */
+  /** Returns only this many machines, starting with the nearest. */
   readonly nearest?: number;
 }
 

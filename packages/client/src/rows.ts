@@ -1,4 +1,7 @@
-/** The rows of a live query, kept current by its events. */
+/**
+ * Maintains the result of a live query in the client. The agent first sends the columns, the rows and `eoq` (end of
+ * query), and then an event for each changed row. A row's rank is its position in the query's order.
+ */
 export type Cells = readonly unknown[];
 
 export type LiveEvent =
@@ -21,9 +24,9 @@ export class LiveRows {
   #columns: readonly string[] = [];
   readonly #rows = new Map<number, { readonly cells: Cells; readonly rank: number }>();
   #isWhole = false;
-  /** What the consumer has, as text; undefined before the first rows. */
+  /** The rows that the consumer last received, as JSON. Undefined before the first result. */
   #told: string | undefined;
-  /** The number of the last change; 0 until the rows are whole. */
+  /** The number of the last change, or 0 until the initial rows are complete. */
   lastChange = 0;
 
   take(event: LiveEvent): void {
@@ -46,7 +49,10 @@ export class LiveRows {
     }
   }
 
-  /** True if the rows are whole and not those of the last time. After a broken connection the same rows may come again. */
+  /**
+   * Whether the rows are complete, and have changed since the last call. After a reconnect, the same rows may arrive
+   * again.
+   */
   takeNews(): boolean {
     if (!this.#isWhole) return false;
     const text = JSON.stringify(this.#sorted());

@@ -1,6 +1,8 @@
 /**
- * Looks for a better agent while a watch stays open at its present one. That is an agent which was named earlier and is well again, or any
- * agent with a better list while the present list has gaps. Each watch decides for itself, since an agent may be good for one app only.
+ * Searches in the background for a better agent while a client's watch stays open at its present one. An agent is
+ * better if the user listed it earlier and it has recovered. While the present endpoint list has gaps, such as a
+ * missing region, any agent with a better list qualifies. Each watch decides for itself, because an agent may be good
+ * for only some apps.
  */
 import type { Caller } from "./calls.js";
 import { compare, gapsOf, isCurrent, isNoWorse, type Listing } from "./gaps.js";
@@ -14,12 +16,13 @@ export interface Questions {
   readonly watched: (caller: Caller, url: string) => Promise<Listing | undefined>;
   /** That agent's answer at `/endpoints`, which names its gaps and its age. */
   readonly listed: (caller: Caller, url: string) => Promise<Listing>;
+  /** The watch specifies `near`, so the order of regions does not depend on the agent. */
   readonly hasNear: boolean;
 }
 
 export class Scout {
   readonly #questions: Questions;
-  /** Before the first state, any list is good enough, and the failover looks for one. */
+  /** The watch's latest state. Until the first one arrives, any list is good enough, and normal failover finds one. */
   #present: Listing = {};
   #hasGaps = false;
   #pauseMs = TRIAL_EVERY_MS;
@@ -36,7 +39,7 @@ export class Scout {
     [this.#present, this.#hasGaps] = [present, gapsOf(present).length > 0];
     if (!this.#hasGaps || (hadGaps && gapsOf(present).every((gap) => known.includes(gap)))) return;
     const soonMs = performance.now() + TRIAL_EVERY_MS;
-    // A gap that closes within the first pause moves no watch.
+    // Wait before searching, so that a brief gap does not move the watch.
     this.#dueMs = hadGaps ? Math.min(this.#dueMs, soonMs) : soonMs;
     this.#pauseMs = TRIAL_EVERY_MS;
   }
@@ -75,13 +78,14 @@ export class Scout {
     return tried !== undefined && isNoWorse(tried, this.#present);
   }
 
-  /** Asks all agents at once, and takes the first one in the program's order that qualifies. */
+  /** Asks all agents at once, and returns the first one in the user's order that qualifies. */
   async #compareAll(caller: Caller, url: string): Promise<string | undefined> {
     const { listed, watched, hasNear } = this.#questions;
     const { preference } = caller.agents;
     const answers = new Map(preference.named.map((it) => [it, listed(caller, it).catch(() => undefined)]));
     const own = await answers.get(url);
-    // Like is compared with like, or two agents could each look better than the other. The watch only adds which regions are current.
+    // Compare `/endpoints` responses on both sides, or two agents could each look better than the other. The watch only
+    // adds which regions are current.
     const regions = this.#present.regions?.filter(isCurrent) ?? [];
     const present = own === undefined ? this.#present : { ...own, regions };
     for (const [other, answer] of answers) {
@@ -89,7 +93,7 @@ export class Scout {
       if (tried === undefined) continue;
       const verdict = compare(tried, present, hasNear);
       const isWanted = verdict === "better" || (verdict === "same" && preference.before(url).includes(other));
-      // An agent may answer questions and still refuse watches.
+      // An agent may serve lookups and still reject watches.
       if (isWanted && (await watched(caller, other).catch(() => undefined)) !== undefined) return other;
     }
     return undefined;

@@ -1,12 +1,15 @@
 /**
- * Joins abort signals without `AbortSignal.any`. In Node before 22.12, a signal keeps an entry for every signal that was ever derived from
- * it, so a program's long-lived signal would grow with each call.
+ * Combines abort signals, so that a request ends when either the user's signal or the client's own timeout fires. It
+ * avoids `AbortSignal.any`: in Node before 22.12, a signal keeps an entry for every signal that was ever derived from
+ * it, so a long-lived signal would leak memory with each call.
  */
 
 /** All children of a signal share one listener, since Node warns about more than ten. */
 const CHILDREN = new WeakMap<AbortSignal, { readonly all: Set<AbortController>; readonly onAbort: () => void }>();
 
-/** A controller that also aborts with the first of its parents. Call `abort` or `release` when its work is done. */
+/**
+ * A controller that also aborts as soon as any of its parents does. Call `abort` or `release` when its work is done.
+ */
 export class LinkedController extends AbortController {
   readonly #parents: readonly AbortSignal[];
 

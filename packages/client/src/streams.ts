@@ -1,4 +1,8 @@
-/** Streams of JSON lines that begin again when they break, at the next agent. */
+/**
+ * Keeps the client's streams of JSON lines, which are watches and live queries, running across failures. When a stream
+ * breaks or stays silent for too long, `follow` reopens it at the next agent, with exponential backoff. Each kind of
+ * stream implements `Stream`, which says how to resume and how to read the events.
+ */
 import type { Ask } from "./agents.js";
 import type { Caller } from "./calls.js";
 import {
@@ -18,34 +22,45 @@ import type { Scout } from "./scout.js";
 import { LinkedController } from "./signals.js";
 
 export interface Follower extends Caller {
-  /** Undefined to warn once for each outage. */
+  /** Called before each reconnect. If undefined, one warning is printed per outage. */
   readonly onRetry: ((error: PatinaError) => void) | undefined;
 }
 
 export interface Stream<T> {
-  /** The next request, which may continue after the last line. */
+  /** Builds the request for the next connection, which may resume after the last line. */
   readonly next: () => Ask;
   readonly onOpen?: (headers: Headers) => void;
-  /** Turns the events that arrive together into what the stream yields. An error counts as one of the agent at `url`. */
+  /**
+   * Converts a batch of events into the values to yield. If it throws, that counts as a failure of the agent at `url`.
+   */
   readonly read: (events: readonly unknown[], url: string) => T[];
-  /** True if the next request will not meet this error again. */
+  /** Returns true if the stream has changed its next request so that this error will not recur. */
   readonly isMended?: (error: PatinaError) => boolean;
-  /** Only for an app's list, which moves to a better agent when there is one. */
+  /** Set for a watch, which moves to a better agent when the scout finds one. */
   readonly scout?: Scout;
 }
 
 const RETRY_MIN_MS = 100;
 export const RETRY_MAX_MS = 5000;
-/** Agents send a sign of life every 15 s. A stream that is silent for longer than this, or than its agent says, is opened again. */
+/**
+ * Agents send a keep-alive every 15 s. A stream is reopened after this much silence, unless its agent specifies another
+ * limit.
+ */
 const SILENT_MAX_MS = 35_000;
 const OPEN_MAX_MS = 60_000;
 /** How often an open stream lets its scout check whether a search is due. */
 const LOOK_EVERY_MS = TRIAL_EVERY_MS / 4;
 
-/** Yields what arrives together. Throws the statement's own errors, and a refusal once every address has refused. Reports all others. */
+/**
+ * Yields events in the batches in which they arrive. Throws if the SQL statement is at fault, or once every agent has
+ * rejected the request. All other errors are reported and retried.
+ */
 export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGenerator<T[], void, void> {
   const { agents, timeoutMs, signal, onRetry } = follower;
-  /** The addresses whose latest answer was a refusal, and those that have failed in this round. Other streams reorder the agents too. */
+  /**
+   * The agents whose latest response was a rejection, and those that have failed in this round. The round is tracked
+   * here because other streams reorder the shared list of agents.
+   */
   const [refusals, tried] = [new Map<string, PatinaError>(), new Set<string>()];
   let [hasOpened, failures] = [false, 0];
   let chosen: string | undefined;
@@ -72,7 +87,7 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
         [failures, hasOpened] = [0, true];
         for (const known of [refusals, tried]) known.clear();
         if (stream.scout && read.length > 0) agents.preference.noteAnswer(url);
-        yield read; // The consumer throws if an error among the events will last.
+        yield read; // The consumer throws if the events include a permanent error.
         const told = errorLineOf(events.at(-1));
         if (told === undefined) continue;
         error = told;
@@ -83,10 +98,10 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
       if (leaving.signal.aborted) continue; // This agent works, and there is a better one.
       error = thrown instanceof PatinaError ? thrown : unanswered(url, thrown).error;
       chosen = stream.isMended?.(error) === true ? url : undefined;
-      if (chosen !== undefined) continue; // This agent works, and the next request is another one.
-      // A watch has no statement, so each of its errors may be that of one agent.
+      if (chosen !== undefined) continue; // This agent works, and will get a different request.
+      // A watch has no SQL statement that could be at fault, so any of its errors may be specific to one agent.
       if (!error.retryable && !isDenial(error) && error.status < 500 && !stream.scout) throw error;
-      // Once the stream has been open, a wrong certificate or a maintenance page may be a passing fault.
+      // Once the stream has been open, a wrong certificate or a maintenance page may be only temporary.
       isRefused = error.status >= 300 ? !error.retryable : !hasOpened && (isSetUpWrongly(thrown) || isDenial(error));
     } finally {
       leaving.abort();
@@ -97,7 +112,8 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
     else if (failures === agents.urls.length) warn(error);
     agents.demote(url);
     tried.add(url);
-    // An address that refuses must not lengthen the wait for the others. A round in which all refuse has thrown above.
+    // A rejection must not delay trying the other agents. This cannot spin, because a round of only rejections throws
+    // above.
     await pause(
       isRefused ? 0 : Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** failures) * (0.5 + Math.random() / 2),
       signal,
@@ -106,18 +122,18 @@ export async function* follow<T>(follower: Follower, stream: Stream<T>): AsyncGe
   }
 }
 
-/** Ends with the caller's signal. */
+/** Runs until the caller's signal aborts. */
 async function keepLooking(caller: Caller, url: string, scout: Scout, moveTo: (url: string) => void): Promise<void> {
   const isOver = (): boolean => caller.signal?.aborted === true;
   while (!isOver()) {
-    // A program may drop a generator without ending it. In a browser, a timer is a number.
+    // The timer must not keep the process alive if the user abandons the generator. Browsers have no `unref`.
     await new Promise((resolve) => (setTimeout(resolve, LOOK_EVERY_MS) as { unref?: () => void }).unref?.());
     const better = isOver() ? undefined : await scout.look(caller, url).catch(() => undefined);
     if (better !== undefined && !isOver()) moveTo(better);
   }
 }
 
-/** Opens a stream at one agent for a trial. Undefined if it ends without an event. */
+/** Tests an agent by opening a stream and returning its first event, or undefined if there is none. */
 export async function firstEventAt(caller: Caller, url: string, ask: Ask): Promise<unknown> {
   for await (const [first] of open(caller, url, { next: () => ask }, TRIAL_WITHIN_MS))
     if (first !== undefined) return JSON.parse(first);
@@ -134,7 +150,10 @@ function errorLineOf(event: unknown): PatinaError | undefined {
   return typeof error === "string" ? new PatinaError(code, error, { status: 503, hint }) : undefined;
 }
 
-/** Node's own warning, which a program can listen to or silence. Browsers report failed requests themselves. */
+/**
+ * Emits a Node process warning, which the application can listen to or silence. Browsers report failed requests
+ * themselves.
+ */
 export function warn({ message }: PatinaError): void {
   (globalThis as { process?: { emitWarning?: (text: string, type: string) => void } }).process?.emitWarning?.(
     `a stream keeps trying: ${message}`,
@@ -142,7 +161,10 @@ export function warn({ message }: PatinaError): void {
   );
 }
 
-/** A generator ignores `return()` while it waits, so this one first aborts the wait. */
+/**
+ * Wraps a generator so that `return()` takes effect at once. A plain generator ignores it while waiting, so the wait is
+ * aborted first.
+ */
 export function endable<T>(
   follower: Follower,
   start: (follower: Follower) => AsyncGenerator<T, void, void>,

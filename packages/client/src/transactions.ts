@@ -1,4 +1,7 @@
-/** Several write statements in one transaction. */
+/**
+ * Lets a client run several write statements in one atomic transaction on one agent. Build each statement with the
+ * `sql` template tag, and pass the list to `transact`.
+ */
 import { call } from "./calls.js";
 import { type Patina, readerOf, type Schema } from "./patina.js";
 import { PatinaError } from "./patina-error.js";
@@ -11,7 +14,7 @@ export interface Transaction {
   readonly time: number;
   /** Null if nothing has changed. */
   readonly version: number | null;
-  /** With the version, it names the write. */
+  /** Together with `version`, it identifies the write. */
   readonly actor_id: string;
 }
 

@@ -1,4 +1,8 @@
-/** A `fetch` that trusts one cluster's authorities. Node's own takes no certificates, and browsers have their own store of them. */
+/**
+ * Implements the client's `ca` option: a `fetch` that trusts a cluster's own CA. Node's built-in `fetch` accepts no
+ * certificates, so this one is built on `node:https`. It does not work in browsers, which have their own list of
+ * trusted CAs.
+ */
 /// <reference types="node" />
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { NotSent } from "./failure.js";
@@ -6,9 +10,15 @@ import { PatinaError } from "./patina-error.js";
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
-/** Shorter than an agent keeps an idle connection: a write on one that is closing would have an unknown outcome. */
+/**
+ * The client closes idle connections before an agent would, because a write on a closing connection has an unknown
+ * outcome.
+ */
 const IDLE_MS = 4000;
-/** For each address of a name but the last. Node's own 250 ms are less than a round trip between continents. */
+/**
+ * The connection timeout for each of a host name's addresses except the last. Node's default of 250 ms is less than a
+ * round trip between continents.
+ */
 const ADDRESS_WITHIN_MS = 1000;
 const WITHOUT_BODY = [204, 205, 304];
 
@@ -30,7 +40,7 @@ export function fetchTrusting(ca: string | Uint8Array): Fetch {
   return async (url, init) => {
     if (!/^https:/i.test(url)) return fetch(url, init);
     const { method, signal, body } = init;
-    // The timers of idle connections have not run if the program has blocked its thread meanwhile.
+    // Close overdue idle connections here, because their timers have not fired if the event loop was blocked.
     if (Date.now() - usedMs > IDLE_MS) for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
     usedMs = Date.now();
     // Without a length, Node would send the body of a DELETE as the start of another request.
@@ -41,13 +51,17 @@ export function fetchTrusting(ca: string | Uint8Array): Fetch {
   };
 }
 
-/** A frozen agent accepts connections, and finishes no handshake. */
+/**
+ * Waits for the response. An error before the TLS handshake has finished becomes `NotSent`, so a write can safely be
+ * retried. A frozen agent, for example, accepts connections but finishes no handshake.
+ */
 async function answerTo(request: ClientRequest): Promise<IncomingMessage> {
   let isConnected = false;
   request.once("socket", (socket) => {
     if (request.reusedSocket) return;
     socket.once("secureConnect", () => (isConnected = true));
-    // If a signal ends an answer that has arrived but is unread, Node emits that at a socket without a listener, and ends the program.
+    // If a signal aborts a response that has arrived but is unread, Node emits an error on the socket. Without a
+    // listener, that would crash the process.
     socket.on("error", () => undefined);
   });
   return new Promise((resolve, reject) => {

@@ -1,15 +1,23 @@
-/** Turns a program's values into JSON for an agent. A value keeps its meaning, or is refused before anything is sent. */
+/**
+ * Converts JavaScript values into the SQL parameters, JSON and URLs that the client sends to an agent. A value either
+ * keeps its meaning, or is rejected before anything is sent. `JSON.stringify`, by contrast, would silently turn `NaN`
+ * into null and a `Map` into an empty object.
+ */
 import { PatinaError } from "./patina-error.js";
 
 export type Statement = readonly [sql: string, values: readonly unknown[]];
 
-/** Deeper values are refused. Most of them contain themselves. */
+/** More deeply nested values are rejected, because they are usually circular. */
 const DEPTH_MAX = 100;
 
+/** Matches any whitespace and SQL comments. */
 const GAP = String.raw`(?:\s|--[^\n]*\n|/\*(?:[^*]|\*(?!/))*\*/)*`;
 const [LIST_START, LIST_END] = [new RegExp(String.raw`\bIN${GAP}\(${GAP}$`, "i"), new RegExp(String.raw`^${GAP}\)`)];
 
-/** One of these inside another would pass for a list, and match no row. */
+/**
+ * The statements built so far. A statement is an array, so one that is nested in another would be mistaken for a list,
+ * and match no row.
+ */
 const statements = new WeakSet<object>();
 
 /** Values become parameters, so that they cannot change the statement. A list in `IN (…)` becomes one parameter for each item. */
@@ -46,7 +54,10 @@ export function jsonOf(value: unknown, depth = 0): string {
   return objectJsonOf(value, (part) => jsonOf(part, depth + 1));
 }
 
-/** JavaScript ends a large whole number with zeros, which an agent would take for its digits. */
+/**
+ * Writes a large integer with its exact digits. JavaScript would round the last digits to zeros, which an agent would
+ * take literally.
+ */
 function numberJsonOf(value: number): string {
   if (!Number.isFinite(value)) throw refused(String(value));
   return Number.isInteger(value) && Math.abs(value) < 2 ** 63 ? String(BigInt(value)) : JSON.stringify(value);
@@ -64,7 +75,7 @@ function objectJsonOf(value: object, partJson: (part: unknown) => string): strin
   return `{${defined.map(([name, part]) => `${JSON.stringify(name)}:${partJson(part)}`).join()}}`;
 }
 
-/** A name as a part of a path. Throws `bad-request` for those that a URL drops. */
+/** Encodes a name as a path segment. Throws `bad-request` for names that URL normalisation would remove. */
 export function segmentOf(name: string): string {
   if (name !== "" && name !== "." && name !== "..") return encodeURIComponent(name);
   throw new PatinaError("bad-request", `no URL can name ${JSON.stringify(name)}`, {
@@ -73,7 +84,7 @@ export function segmentOf(name: string): string {
   });
 }
 
-/** A key as the query of a URL, which has only text. Throws `bad-request`. */
+/** Encodes a row's key as a query string. Throws `bad-request` for values that have no text form. */
 export function keyQueryOf(key: object): string {
   const texts = Object.entries(key).map(([column, value]): [string, string] => {
     const json = jsonOf(value);

@@ -1,4 +1,8 @@
-/** Turns the events of a watch into placements, across connections and agents. */
+/**
+ * Implements the client's `watch`, which turns an agent's stream of events into the app's full placement after each
+ * change. It resumes from a token after a disconnect, and continues at another agent if necessary. If that agent's data
+ * is older, the watch holds it back, so that a failover does not bring deleted machines back.
+ */
 import type { Ask } from "./agents.js";
 import { callAt } from "./calls.js";
 import { isCurrent, type Listing, YOUNGER_BY_MS } from "./gaps.js";
@@ -10,7 +14,10 @@ import { appUnknown, listCall, pathOf, selectionOf, type WatchOptions } from "./
 import { Scout } from "./scout.js";
 import { firstEventAt, follow, type Follower, type Stream, warn } from "./streams.js";
 
-/** `followApp` passes its age in the options of `watch`, so that it also reaches the client through a program's own wrapper. */
+/**
+ * The key under which `followApp` passes its age tracker to `watch`. It travels in the options, so that it also gets
+ * through a user's own wrapper of the client.
+ */
 export const AGE = Symbol("age");
 
 /** After a failover to an agent with older data, the last list stays. If that agent's list then changes, it stays for at most this long. */
@@ -30,15 +37,17 @@ class Watch implements Stream<Placement> {
   readonly #app: string;
   readonly #wanted: Parameters<typeof pathOf>[2];
   readonly #age: ListAge | undefined;
-  /** The agents that have had no list since the last one. */
+  /** The agents that could not supply an endpoint list since the last list arrived. */
   readonly #unable = new Set<string>();
   #token: string | undefined;
   #state: Placement | undefined;
-  /** The agent that has given `#state`, and when it did. */
+  /** The agent that sent `#state`, and when it did. */
   #statedBy: string | undefined;
   #statedMs = 0;
   #askedMs = 0;
-  /** Only while the agent sends age lines. Events then wait for the age line that follows them. */
+  /**
+   * Set while the agent sends lines with the list's age. Events are then buffered until the age line that follows them.
+   */
   #aged: { readonly transit: Transit; readonly waiting: unknown[] } | undefined;
   /** The last list that was yielded, its agent, and the time up to which its most current region had every change. */
   #given: { readonly state: Placement; readonly url: string; readonly newestMs: number } | undefined;
@@ -82,7 +91,7 @@ class Watch implements Stream<Placement> {
     const [state, given, nowMs] = [this.#state, this.#given, performance.now()];
     if (state?.endpoints === undefined) return states;
     const newestMs = nowMs - youngestMs(state, nowMs - this.#statedMs);
-    // A keep-alive confirms the list too, but not while the state is still that of the last agent.
+    // A keep-alive also confirms the list, but not if the list came from the previous agent.
     if (this.#statedBy !== url) return [];
     const isOlder = given !== undefined && given.url !== url && newestMs < given.newestMs - YOUNGER_BY_MS;
     if (isOlder && this.#withholds(state, url, nowMs)) return [];
@@ -92,7 +101,10 @@ class Watch implements Stream<Placement> {
     return states;
   }
 
-  /** An agent that is cut off has nothing to add. One whose list changes may be the only survivor, and is believed in the end. */
+  /**
+   * Whether to hold back an older list. If it never changes, its agent is probably isolated. If it does change, its
+   * agent may be the only survivor, so the list is accepted after `KEEP_NEWER_MS`.
+   */
   #withholds({ endpoints }: Placement, url: string, nowMs: number): boolean {
     const text = JSON.stringify(endpoints);
     if (this.#withheld?.url !== url) this.#withheld = { url, text, sinceMs: this.#withheld?.sinceMs ?? nowMs };
@@ -106,7 +118,7 @@ class Watch implements Stream<Placement> {
     let reached = this.#token;
     this.#token = undefined; // After an error below, the watch starts over with a snapshot.
     for (const event of events as readonly WatchEvent[]) {
-      if (Object.keys(event).length === 0 || isAgeLine(event)) continue; // Keeps the connection open.
+      if (Object.keys(event).length === 0 || isAgeLine(event)) continue; // These lines do not change the placement.
       if ("region" in event && typeof event.region === "string") throw agentTooOld(url);
       this.#state = placementAfter(this.#state, event);
       reached = "token" in event ? event.token : undefined;
@@ -127,7 +139,10 @@ class Watch implements Stream<Placement> {
     return states;
   }
 
-  /** Another agent may know. The last one that is asked keeps the watch, and tells as soon as it can. */
+  /**
+   * Handles an agent that has no list, by throwing so that the next agent is tried. Once all have been tried, the watch
+   * stays at the last one, and waits for a list.
+   */
   #noteUnable(url: string): void {
     const { agents, onRetry = warn } = this.#follower;
     if (this.#unable.has(url)) return;

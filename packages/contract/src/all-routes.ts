@@ -1,4 +1,8 @@
-/** Every route of the HTTP API by its name. An agent serves those of its tier and its features. */
+/**
+ * Collects the declarations of all routes of the HTTP API in one table, `API`. Servers register their handlers with its
+ * entries, and clients call them, as in `client.call(API.listMembers)`. An agent serves only the routes of its tier
+ * (regional agent or router) and of its enabled features.
+ */
 import type { Route } from "./route.js";
 import { accessRoutes } from "./routes/access.js";
 import { appRoutes } from "./routes/apps.js";

@@ -1,7 +1,8 @@
 /**
- * The contract of the HTTP API. Each route is declared once, with its right, its schemas, and whether it may be repeated. The
- * server, the client and the manual all follow from that. It must not contain a handler, and must not drop a route or a field that
- * a release has had.
+ * The contract of the HTTP API. Each route is declared once, with the permission (`right`) that it needs, the schemas
+ * of its request and response, and whether it is safe to retry. The server's checks, the client's types and the
+ * manual's reference are all derived from these declarations. This package must not contain handlers, and must never
+ * drop a route or a field that has been released.
  */
 export { API, type Api, ROUTES_BY_TOPIC } from "./all-routes.js";
 export { openApiDocument } from "./openapi.js";

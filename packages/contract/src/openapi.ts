@@ -1,4 +1,8 @@
-/** Builds the OpenAPI 3.1 document of the routes that an agent serves. */
+/**
+ * Builds the OpenAPI 3.1 document that an agent serves at `/v1/openapi.json`, from the declarations of its routes.
+ * Their zod schemas are converted to JSON Schema. Properties that OpenAPI cannot express, such as whether a request is
+ * safe to retry, become `x-patina-…` extensions.
+ */
 import { z } from "zod";
 import { NDJSON, type Parameter, type Route, type Tier } from "./route.js";
 import type { Schema } from "./schema.js";
@@ -85,16 +89,16 @@ function responsesOf({ answer, lines, gives, status, answers = {} }: Route, name
   };
 }
 
-/** Adds the named schemas that it uses to `named`. */
+/** Converts a zod schema to JSON Schema, and adds the named schemas that it uses to `named`. */
 function jsonSchemaOf(schema: Schema, io: "input" | "output", named: Json): unknown {
-  // Inside a list, a named schema becomes a reference like any other.
+  // The schema is wrapped in a list, so that zod emits a reference for it if it is named, instead of inlining it.
   const list = z.toJSONSchema(z.array(schema()), {
     io,
     unrepresentable: "any",
     override: ({ zodSchema, jsonSchema }) => {
       const { def } = zodSchema._zod;
       if (def.type === "bigint") jsonSchema.type = "integer";
-      // A client that refused unknown fields would break with the next release.
+      // Allow unknown fields, because a generated client that rejected them would break when a release adds one.
       if (def.type === "object" && def.catchall === undefined) delete jsonSchema.additionalProperties;
       // Some generators cannot read a schema that is a boolean.
       if (def.type === "tuple" && jsonSchema.items === false) {

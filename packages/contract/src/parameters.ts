@@ -1,4 +1,8 @@
-/** Kinds of parameters in a query or a header. */
+/**
+ * Shorthands with which route declarations describe their query parameters and headers. Each takes a description
+ * (`about`), and adds the JSON Schema of one type of value. The results only document a parameter; the route's handler
+ * parses and validates it.
+ */
 import type { Parameter } from "./route.js";
 
 export const text = (about: string): Parameter => ({ about, schema: { type: "string" } });
@@ -18,4 +22,5 @@ export const oneOf = (about: string, ...values: readonly string[]): Parameter =>
   schema: { type: "string", enum: values },
 });
 
+/** The cursor parameter of paginated lists. */
 export const AFTER = text("`next` of the page before.");

@@ -1,4 +1,8 @@
-/** The declaration of a route. The server's checks, the handler's types, the OpenAPI document and the client's types follow from it. */
+/**
+ * Defines how a route of the HTTP API is declared. The files in `routes/` pass their declarations to `declare`. The
+ * server's checks, the types of handlers and clients, and the OpenAPI document are all derived from them, so they
+ * cannot disagree. In these types, an _answer_ is the body of a successful response.
+ */
 import { AppError } from "@patina/base";
 import type { z } from "zod";
 import type { RouteRight } from "./rights.js";
@@ -11,54 +15,72 @@ export const NDJSON = "application/x-ndjson";
 
 export interface Parameter {
   readonly about: string;
-  /** As JSON Schema. */
+  /** The parameter's type, as JSON Schema. */
   readonly schema: Readonly<Record<string, unknown>>;
 }
 
 export interface Described {
   readonly summary: string;
-  /** What the caller must be allowed to do. */
+  /** The permission that the caller needs. */
   readonly right: RouteRight;
-  /** Members of other clusters may call it at these agents. A router passes their answers on to its own callers. */
+  /**
+   * The tier whose agents also let members of other clusters (_guests_) call this route. For example, a router calls
+   * regional agents, and passes their responses on to its own callers.
+   */
   readonly guestsAt?: Tier;
-  /** A member's signature covers the body. The tier checks the header first, and the route then the body. */
+  /**
+   * Set if the calling member signs the request with its body. The tier verifies the header first, and the handler then
+   * verifies the body.
+   */
   readonly isSigned?: true;
   /** The route checks each app that it touches, so callers that are limited to some apps may use it. */
   readonly checksApps?: true;
   readonly query?: Readonly<Record<string, Parameter>>;
   readonly headers?: Readonly<Record<string, Parameter>>;
-  /** The request's JSON. */
+  /** The schema of the request's JSON body. */
   readonly body?: Schema;
-  /** The remedy for a body that does not match. */
+  /** The hint in the error for a body that does not match the schema. */
   readonly hint?: string;
-  /** Another media type of the body. */
+  /** A media type other than JSON that the request body can have. */
   readonly takes?: string;
-  /** The answer: JSON, lines of JSON, or text of this media type. */
+  /** The schema of a JSON response. */
   readonly answer?: Schema;
+  /** The schema of each line of an NDJSON response. */
   readonly lines?: Schema;
+  /** The media type of a response that has no schema, such as plain text. */
   readonly gives?: string;
-  /** The lines go on until the caller leaves. */
+  /** Set if the response streams lines until the client disconnects. */
   readonly isEndless?: true;
   /** The status of a success, if not 200. */
   readonly status?: 201 | 302;
-  /** Further statuses with the same kind of answer. Errors are problem documents, also under these statuses. */
+  /**
+   * Other statuses that come with a normal response body, each with its meaning. An error can have these statuses too,
+   * but its body is a problem document.
+   */
   readonly answers?: Readonly<Record<number, string>>;
-  /** Under those statuses, the field that tells an answer from an error, also from that of a proxy. */
+  /**
+   * A field that only a normal response has. Under the statuses in `answers`, it tells that response from an error of
+   * the agent or of a proxy.
+   */
   readonly knownBy?: string;
 }
 
-/** A route that is no GET has to say whether a client may send it again after a lost answer. */
+/**
+ * `at` is the method and the path. Every route but a GET must state whether a client may retry it after a lost response
+ * (`isRepeatable`).
+ */
 export type Declaration = Described &
   (
     | { readonly at: `GET /${string}`; readonly isRepeatable?: true }
     | { readonly at: `${Exclude<Method, "GET">} /${string}`; readonly isRepeatable: boolean }
   );
 
+/** The fields that `declare` derives for each route. */
 export interface Located {
-  /** Its `operationId`. */
+  /** The route's key in the `API` table, which is also its OpenAPI `operationId`. */
   readonly name: string;
   readonly method: Method;
-  /** With parameters as `:name`. */
+  /** The path, with parameters written as `:name`. */
   readonly path: string;
   readonly isRepeatable: boolean;
 }
@@ -83,18 +105,18 @@ type NamesIn<Path> = Path extends `${string}:${infer Name}/${infer Rest}`
     ? Name
     : never;
 
-/** What a client gets. */
+/** The response body that a client receives. */
 export type Answer<R extends Route> = R extends { readonly answer: infer S extends Schema } ? Shape<S> : never;
 
-/** What a handler returns. */
+/** The response body that a handler returns. */
 export type GivenAnswer<R extends Route> = R extends { readonly answer: Schema<infer T> } ? Given<z.output<T>> : never;
 
-/** What a handler gets. */
+/** The validated request body that a handler receives. */
 export type Body<R extends Route> = R extends { readonly body: Schema<infer T> } ? z.output<T> : never;
 
 type QueryValue = string | number | boolean | undefined;
 
-/** What a client sends. */
+/** The path parameters, query and body that a client passes to call the route. */
 export type Arguments<R extends Route> = ([NamesIn<PathOf<R>>] extends [never]
   ? { readonly path?: never }
   : { readonly path: Readonly<Record<NamesIn<PathOf<R>>, string | number>> }) &
@@ -117,7 +139,10 @@ export function urlOf(route: Pick<Route, "path">, { path = {}, query = {} }: Add
   return given.length === 0 ? filled : `${filled}?${new URLSearchParams(given).toString()}`;
 }
 
-/** A URL drops these segments, so the request would go to another route. */
+/**
+ * Encodes a path parameter. An empty value, `.` and `..` are rejected, because they would send the request to another
+ * route.
+ */
 function segmentOf(name: string, value: string): string {
   if (value !== "" && value !== "." && value !== "..") return encodeURIComponent(value);
   throw new AppError("bad-request", `the ${name} cannot be ${JSON.stringify(value)}, since no URL can name that`, {

@@ -1,4 +1,8 @@
-/** Schemas are made when they are first used. A running agent needs few of them, and all together would cost it megabytes. */
+/**
+ * Helpers for declaring the zod schemas of the API's requests and responses. Each schema is wrapped in a function, and
+ * built only when it is first used. A running agent needs few of them, and building them all would cost it megabytes of
+ * memory.
+ */
 import type { z } from "zod";
 
 export type Schema<T extends z.ZodType = z.ZodType> = () => T;
@@ -8,15 +12,18 @@ export function lazy<T extends z.ZodType>(make: () => T): Schema<T> {
   return () => (made ??= make());
 }
 
-/** The OpenAPI document lists it under this name, and generated clients use the name for their class. Only for answers. */
+/**
+ * A lazy schema that the OpenAPI document lists under `id`, which generated clients use as a class name. Use it only
+ * for responses.
+ */
 export function named<T extends z.ZodType>(id: string, make: () => T): Schema<T> {
   return lazy(() => make().meta({ id }));
 }
 
-/** A value before it is written as JSON, which leaves out undefined fields. */
+/** The type of a value as its sender builds it. Optional fields may be set to undefined, because JSON omits them. */
 export type Given<T> = T extends object ? { readonly [K in keyof T]: Given<T[K]> } : T;
 
 type Parsed<T> = T extends object ? { readonly [K in keyof T]: Parsed<Exclude<T[K], undefined>> } : T;
 
-/** The type of a value of this schema, as its reader gets it. */
+/** The type of a schema's value as its receiver gets it, after the round trip through JSON. */
 export type Shape<S extends Schema> = Parsed<z.output<ReturnType<S>>>;

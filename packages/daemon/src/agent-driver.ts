@@ -1,6 +1,8 @@
 /**
- * Connects the pure agent to the world: streams, the membership thread, timers and the clock. Everything that happens becomes
- * an input, every effect is performed in order.
+ * Runs the replication logic in a real process. That logic, the class `Agent`, does no I/O: it takes inputs and returns
+ * effects. The driver turns everything that happens (a frame on a stream, a message of the membership thread, a timer,
+ * a local write) into an input, and performs the returned effects in order. Handling one input is called a _step_. The
+ * rest of the daemon uses the driver to write, and to subscribe to the agent's events.
  */
 import { Agent, type AgentEvent, type AgentTimer, type Effect, type Input } from "@patina/replication";
 import { AppError, asAppError, must, Rng, type Write, type WriteOutcome } from "@patina/base";
@@ -24,7 +26,7 @@ import { startSweeping, SWEEP_ENTRIES } from "./log-sweeping.js";
 const REMEMBER_PEERS_EVERY_SECONDS = 30;
 
 export type AgentListener = (event: AgentEvent) => void;
-/** Sees every step, for metrics only. */
+/** Is called after every step. Observers only record what happened, for example in metrics. */
 export type StepObserver = (input: Input, effects: readonly Effect[]) => void;
 
 export class AgentDriver {
@@ -45,8 +47,12 @@ export class AgentDriver {
   #streams: Streams | undefined;
   #flusher: LogFlusher | undefined;
   #isStopped = false;
+  /**
+   * The periodic rounds to run at the next one-second tick. A `sync` round compares versions with a peer, and a `marks`
+   * round measures replication lag.
+   */
   readonly #dueRounds = new Set<"sync" | "marks">();
-  /** The database had not caught up with any member when this process began. */
+  /** True if the database had never caught up with any member when this process started. */
   readonly beganEmpty: boolean;
 
   private constructor({ dataDir, store, gossip, config, blackBox = new BlackBox() }: AgentDriverOptions) {
@@ -54,7 +60,8 @@ export class AgentDriver {
     this.#dataDir = dataDir;
     this.#blackBox = blackBox;
     const remembered = dataDir.rememberedPeers();
-    // A member or a seed that restored itself may be all that is left. Any other host with only a checkpoint may have a wrong seed.
+    // A former member or a seed that has restored a checkpoint may be all that is left of its cluster, so it need not
+    // wait to join. Any other host that has only a checkpoint must wait for a member, because its seeds may be wrong.
     const wasMember = store.held.originsOf(dataDir.identity.nodeId).length > 0;
     const isStranger = remembered.length === 0 && !wasMember && !gossip.seeds.includes(gossip.advertise);
     const isNew = store.held.size === 0 || (store.deletions.isFromCheckpoint && isStranger);
@@ -98,7 +105,7 @@ export class AgentDriver {
     return must(this.#membership, "a membership").status;
   }
 
-  /** An overloaded host does its regular work so many times less often. */
+  /** The factor by which this agent slows down its periodic work because the host is overloaded. It is normally 1. */
   get slowdown(): number {
     return this.#streams?.slowdown ?? 1;
   }
@@ -122,23 +129,26 @@ export class AgentDriver {
     return this.#agent;
   }
 
-  /** Set while a newer process uses this node's id, so that other members ignore this one. */
+  /** The error to report while a newer process uses this node's id, which makes other members ignore this process. */
   get doubled(): AppError | undefined {
     const by = this.#agent.supersededBy;
     return by === undefined ? undefined : supersededError(this.#dataDir.identity.nodeId, by);
   }
 
-  /** Whether the host at this address accepted the last connection, however that went on. */
+  /** Whether the host at this address accepted the last TCP connection, even if the handshake failed afterwards. */
   accepts(address: string): boolean {
     return this.#streams?.accepts(address) ?? false;
   }
 
-  /** Calls an address at which a member may listen. */
+  /** Asks the membership protocol to contact an address at which a member may be listening. */
   call(address: string): void {
     this.#membership?.tell({ kind: "call", address });
   }
 
-  /** While it is doubted, the agent waits like a newcomer. */
+  /**
+   * While this is set, the agent waits to join like a new member. A tier sets it when it learns from outside, such as
+   * from a router, that the cluster has members which this agent has not met.
+   */
   doubt(isDoubted: boolean): void {
     this.#step({ kind: "doubted", isDoubted });
   }
@@ -157,12 +167,12 @@ export class AgentDriver {
     this.#streams?.replaceCredentials(credentials);
   }
 
-  /** True once a peer has refused this member as revoked. Gossip no longer brings it that news. */
+  /** True once a peer has rejected this member as revoked. A revoked member cannot learn that through replication. */
   get isShutOut(): boolean {
     return this.#streams?.isShutOut ?? false;
   }
 
-  /** Ends the streams of these revoked members, and refuses their streams and datagrams from now on. */
+  /** Closes the streams of these revoked members, and rejects their streams and datagrams from now on. */
   shutOut(nodes: readonly string[]): void {
     this.#membership?.shutOut(nodes);
     this.#streams?.shutOut(nodes);
@@ -177,8 +187,9 @@ export class AgentDriver {
   }
 
   /**
-   * Resolves once the transaction is on disk. Writes that arrive together share a commit. Rejects with `too-many` when the
-   * queue is full, `not-ready` after the stop or without a disk, and `member-doubled` when other members would ignore the write.
+   * Commits a transaction, and resolves once it is on disk. Writes that arrive together share a commit. Rejects with
+   * `too-many` if the queue is full, with `not-ready` if the agent has stopped or its disk is unwritable, and with
+   * `member-doubled` if other members would ignore the write.
    */
   async write(write: Write): Promise<WriteOutcome> {
     if (this.#isStopped) throw stoppingError();
@@ -188,8 +199,8 @@ export class AgentDriver {
   }
 
   /**
-   * Commits the write that `compute` returns, and lets nothing change the database in between. `full` aborts when too many inputs
-   * wait for it. Rejects like `write`.
+   * Runs `compute` with exclusive access to the database, and commits the write that it returns before any other
+   * change. The signal `full` aborts if too many inputs queue up in the meantime. Rejects like `write`.
    */
   async writeAlone(compute: (full: AbortSignal) => Promise<Write>): Promise<WriteOutcome> {
     await this.earlierWrites();
@@ -215,8 +226,8 @@ export class AgentDriver {
   }
 
   /**
-   * Retries every quarantined change in small slices, and reports the rows that change. Throws `store-busy`, and `store-failed`
-   * as a write does.
+   * Retries every quarantined change in small batches, and emits events for the rows that change. Throws `store-busy`
+   * or `store-failed`, as a write does.
    */
   async retryQuarantined(): Promise<{ applied: number; remaining: number }> {
     let applied = 0;
@@ -233,7 +244,7 @@ export class AgentDriver {
     return { applied, remaining: this.#isStopped ? 0 : this.store.quarantinedCount() };
   }
 
-  /** Deletes a quarantined change; false when it does not exist. Throws `store-busy`, and `store-failed` as a write does. */
+  /** Deletes a quarantined change, or returns false if it does not exist. Throws `store-busy` or `store-failed`. */
   discardQuarantined(change: QuarantineCursor): boolean {
     return this.#orThrow(() => this.store.discardQuarantined(change));
   }
@@ -245,7 +256,7 @@ export class AgentDriver {
     return repaired;
   }
 
-  /** Commits the accepted writes, leaves the cluster, and closes everything except the store. */
+  /** Commits the accepted writes, leaves the cluster, and closes everything except the database. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#inlet.drain();
@@ -310,14 +321,20 @@ export class AgentDriver {
     }
   }
 
-  /** A commit that found the disk full is undone, so its caller may go elsewhere. After other errors, that is not known. */
+  /**
+   * Replaces the error of a commit on a full disk with one that lets the client retry at another agent. That is safe
+   * because such a commit is certainly rolled back. After other disk errors, the write may have been applied.
+   */
   #explained(outcome: WriteOutcome): WriteOutcome {
     const { disk } = this.store;
     if (outcome.ok || outcome.error !== disk.failure || disk.trouble !== "full") return outcome;
     return { ok: false, error: diskRefusal(this.#dataDir.path, disk) ?? outcome.error };
   }
 
-  /** Rounds share the wake-up of all regular work. Agents have theirs at different times, so rounds still spread out. */
+  /**
+   * Sets one of the agent's timers. A round that is due in about a second uses the tick of all periodic work, which
+   * saves a wake-up. Agents tick at different moments, so the rounds of a cluster are still spread out.
+   */
   #schedule(timer: AgentTimer, afterMs: number): void {
     const isRound = timer.kind === "sync" || timer.kind === "marks";
     if (isRound && Math.round(afterMs / 1000) === 1) this.#dueRounds.add(timer.kind);
@@ -332,9 +349,11 @@ export class AgentDriver {
 
   #wake(timer: AgentTimer): void {
     const input = { kind: "wake", timer } as const;
-    // This round writes nothing, so it skips the queue. Otherwise the agent would not notice that its copy grows stale during a hold.
+    // Measuring lag writes nothing, so it can skip the queue while other work has exclusive access to the database.
+    // Otherwise the agent would not notice that its replica is becoming stale during that time.
     if (timer.kind === "marks" && this.#inlet.isHeld && !this.#agent.defersWrites) return this.#handle(input);
     if (timer.kind !== "sync") return this.#step(input);
+    // If the round would sync the disk, a background thread does that first, so that the main thread does not block.
     this.#inlet.give(() => {
       const now = systemNow();
       if (this.#isStopped || !this.#agent.syncsAt(now)) this.#handle(input, now);
@@ -352,7 +371,7 @@ export class AgentDriver {
   }
 
   #after(delayMs: number, work: () => void): void {
-    // A timer waits at least one millisecond, which adds up over the slices of a flood.
+    // `setTimeout` waits at least a millisecond, which would add up when a flood of changes is applied in many steps.
     if (delayMs === 0) return void setImmediate(work);
     const timer = setTimeout(() => {
       this.#timers.delete(timer);
@@ -361,17 +380,21 @@ export class AgentDriver {
     this.#timers.add(timer);
   }
 
-  /** For disk work without a caller: a failure is reported as that of a write. */
+  /**
+   * Runs database work that has no caller to throw to. A failure is emitted like that of a write, and returns
+   * undefined.
+   */
   #orFail<T>(work: () => T): T | undefined {
     try {
       return this.#orThrow(work);
     } catch (thrown) {
-      // A busy store is retried soon, and a failed store has already been reported.
+      // If the database was busy, the work is retried soon. Any other failure has already been emitted.
       if (!(thrown instanceof AppError)) throw thrown;
       return undefined;
     }
   }
 
+  /** Runs database work. If that fails for any reason but a busy database, emits `store-failed` before throwing. */
   #orThrow<T>(work: () => T): T {
     try {
       return work();
@@ -388,7 +411,8 @@ export class AgentDriver {
 
   #beginChores(): void {
     const remember = (): void => void this.#rememberPeers();
-    // A start behind a cut has to know whom it misses, so a new member is saved at once.
+    // A new member is saved within a second, because an agent that restarts during a network partition must know which
+    // members it cannot reach.
     let saved = 0;
     const rememberNew = (): void => {
       if (this.members().length > saved) remember();
@@ -404,6 +428,7 @@ export class AgentDriver {
     );
   }
 
+  /** Records in the data directory whether the agent is still joining, so that a restart does not end the wait. */
   #noteWhenJoined(): void {
     let isNoted = true;
     this.observe(() => {

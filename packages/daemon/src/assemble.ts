@@ -1,4 +1,9 @@
-/** Opens the parts of an agent in one order: data directory, store, readers, gossip, checkpoints, metrics and access. */
+/**
+ * Creates the components of a starting agent and connects them, for `Daemon.start`. Regional agents and routers use the
+ * same order: data directory, database, query processes, gossip, metrics, checkpoints and access control. Each
+ * component registers its cleanup with `closing`, which closes them in reverse order when the agent stops or the start
+ * fails.
+ */
 import { join } from "node:path";
 import { ALERTED_SEVERITIES } from "@patina/health";
 import { defaultAgentConfig } from "@patina/replication";
@@ -41,11 +46,12 @@ import { sqlLimits } from "./sql/sql-limits.js";
 import { UserWrites } from "./sql/user-writes.js";
 import { Timekeeper } from "./time/timekeeper.js";
 
+/** What differs between the two tiers, regional agents and routers, while an agent is assembled. */
 export interface Tier {
   readonly role: "regional" | "global";
-  /** The tier's tables, unless the configuration names others. */
+  /** The tier's built-in schema, which is used unless `schema.paths` is configured. */
   readonly schemaSql: string;
-  /** The global agents that a regional one publishes to. */
+  /** Returns the API URLs of the routers to which a regional agent publishes. */
   readonly globalApis?: () => readonly string[];
   readonly isStandalone?: () => boolean;
   /** Tables that only the tier's own routes may write, because their rows are computed. */
@@ -53,12 +59,12 @@ export interface Tier {
 }
 
 export interface DaemonOptions {
-  /** From the environment. Set under a unit of systemd that waits for the end of the start. */
+  /** The value of `NOTIFY_SOCKET`, which systemd sets if it waits for the agent to report that it has started. */
   readonly notifySocket?: string | undefined;
   readonly config: DaemonConfig;
   readonly tier: Tier;
   readonly version: string;
-  /** The process must end, for example because its database is damaged. */
+  /** Is called when the process must exit, for example because its database is damaged. */
   readonly onFatal: (error: AppError) => void;
 }
 
@@ -74,9 +80,10 @@ export interface DaemonParts {
   readonly userWrites: UserWrites;
   readonly liveQueries: LiveQueriesHost;
   readonly checkpoints: Checkpoints;
+  /** The object store for checkpoints. Undefined if none is configured. */
   readonly agentStore: AgentStore | undefined;
   readonly generations: GenerationWatch | undefined;
-  /** Set once this agent knows that its host was revoked or rotated out. */
+  /** Returns an error once this agent knows that its host was revoked, or was left out of a rotation of the keys. */
   readonly shutOut: () => AppError | undefined;
   readonly integrity: Integrity;
   readonly maintenance: Maintenance;
@@ -88,6 +95,7 @@ export interface DaemonParts {
   readonly listeners: Listeners;
   readonly fleet: FleetPort;
   readonly derivedTables: readonly string[];
+  /** Whether systemd must be notified when the agent has started. */
   readonly notifies: boolean;
   readonly time: Timekeeper;
   readonly findings: ReportedFindings;
@@ -105,6 +113,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const schemaFiles = new SchemaFiles(config.schema?.paths, tier.schemaSql);
   const store = openStore({ config, schemaFiles, dataDir, blackBox, generation });
   closing.add(() => store.close());
+  // Before the first write, compare the database with the checkpoints, in case the disk was reset to an older state.
   if (objects !== undefined) await confirmByStore(store, objects, atStart.whyUnread);
   prepareForWrites(store, standIn);
   const readers = openReaders({ config, dataDir, closing });
@@ -199,6 +208,7 @@ function openMaintenance({
   driver,
   closing,
 }: Pick<DaemonParts, "dataDir" | "driver" | "closing">): Maintenance {
+  // `doubtful` means that the disk has returned an error, and may have lost pages of the write-ahead log.
   const isPaused = (): boolean => driver.store.disk.trouble === "doubtful";
   const maintenance = new Maintenance(dataDir.databasePath, {
     holdWrites: (during) => driver.holdWrites(during),
@@ -218,6 +228,7 @@ function watchDisk(
   findings.lookAt("unwritable-disk");
 }
 
+/** Registers the findings, shown by `patina status`, that these components can report. */
 function watchParts(
   {
     findings,
@@ -263,7 +274,10 @@ function openLiveQueries({
   return liveQueries;
 }
 
-/** Opened after the driver, so that its process has given up the write lock before the driver's last commits. */
+/**
+ * Must be called after the driver has started. The writer process is then closed first, and has released SQLite's write
+ * lock before the driver makes its last commits.
+ */
 function openUserWrites({
   config,
   dataDir,
@@ -285,7 +299,8 @@ function actOnEvents(parts: {
 }): void {
   const { driver, log, liveQueries, schemas, dataDir, onFatal } = parts;
   driver.onEvent((event) => {
-    if (event.kind === "store-failed" && driver.store.disk.isOfDisk(event.error)) return; // A finding tells of it, once.
+    // Disk errors are not fatal. The finding `unwritable-disk` reports them once, instead of a log line for each.
+    if (event.kind === "store-failed" && driver.store.disk.isOfDisk(event.error)) return;
     logEvent(log, event);
     if (event.kind === "changed") {
       liveQueries.onChanged(event.rows);
@@ -326,7 +341,7 @@ function openStore(parts: {
   readonly schemaFiles: SchemaFiles;
   readonly dataDir: DataDir;
   readonly blackBox: BlackBox;
-  /** For a new database. */
+  /** The generation to use if the database has to be created. */
   readonly generation: number;
 }): SqliteStore {
   const { config, schemaFiles, dataDir, blackBox, generation } = parts;

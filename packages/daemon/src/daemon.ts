@@ -1,4 +1,9 @@
-/** One running agent, as its tier and its features use it. Each tier adds its own tables and routes. */
+/**
+ * `Daemon` is one running agent, with everything that the two tiers (regional agents and routers) have in common: the
+ * database, replication, checkpoints, access control and the HTTP API. A tier calls `Daemon.start`, adds its own
+ * tables, routes and optional features, and then calls `serve`. The components are created in `assemble.ts`; this class
+ * is the interface through which tiers and features use them.
+ */
 import {
   type AgentPort,
   agentRoutes,
@@ -41,14 +46,14 @@ export class Daemon {
   readonly metrics: AgentMetrics;
   readonly apiUrl: string;
   readonly access: Access;
-  /** The record of who did what. */
+  /** The cluster's event log, which records who did what. */
   readonly events: EventRecord;
-  /** Writes and reads as the API makes them, with its checks. */
+  /** Reads and writes data in the same way as the HTTP API, with the same checks. */
   readonly agent: AgentPort;
   readonly liveQueries: LiveQueriesHost;
   /** Members that were dead when this agent last ran. */
   readonly deadAtLastStop: ReadonlySet<string>;
-  /** The APIs of all members that it knew then. */
+  /** The API URLs of all members that this agent knew when it last ran. */
   readonly apisAtLastStop: readonly string[];
   readonly #driver: AgentDriver;
   readonly #dataDir: DataDir;
@@ -91,7 +96,7 @@ export class Daemon {
     return this.#dataDir.identity.nodeId;
   }
 
-  /** For code that the simulator runs with clocks of its own. */
+  /** The current time. Code that also runs in the simulator reads the time here, so that the clock can be replaced. */
   now(): Now {
     return systemNow();
   }
@@ -101,17 +106,20 @@ export class Daemon {
     return this.#driver.agent.hasSynced;
   }
 
-  /** How current the data is. The event `freshness` tells each change. */
+  /** How up to date this agent's replica is. The event `freshness` is emitted whenever this changes. */
   get freshness(): AgentDriver["agent"]["freshness"] {
     return this.#driver.agent.freshness;
   }
 
-  /** The lapses of leases that members cannot write, and tell each other instead. */
+  /** The expired leases that members cannot write to their disks, and therefore report to each other directly. */
   get lapses(): AgentDriver["agent"]["lapses"] {
     return this.#driver.agent.lapses;
   }
 
-  /** Whether the changes that a member made before it joined or returned, or before the monotonic time `untilMs`, have arrived. */
+  /**
+   * Whether this agent has received the changes that a member made before it joined or returned, or before the
+   * monotonic time `untilMs`.
+   */
   hasCaughtUpWith(node: string, untilMs?: number): boolean {
     return this.#driver.agent.hasCaughtUpWith(node, untilMs);
   }
@@ -120,7 +128,9 @@ export class Daemon {
     return this.#driver.members();
   }
 
-  /** For a tier that hears of this cluster's members from outside. */
+  /**
+   * Lets a tier steer how this agent joins its cluster, when the tier learns of members from outside, as from a router.
+   */
   get joining(): Pick<AgentDriver, "beganEmpty" | "call" | "doubt"> {
     return this.#driver;
   }
@@ -138,43 +148,51 @@ export class Daemon {
     this.#driver.onEvent(listener);
   }
 
-  /** Shows a further fault in `/readyz`, `patina status`, the page and the metrics while `text` returns one. */
+  /**
+   * Registers a finding. While `text` returns a message, the finding appears in `/readyz`, `patina status`, the
+   * dashboard and the metrics.
+   */
   watchFinding(fault: FindingName, text: FindingText, afterSeconds?: number): void {
     this.#parts.findings.watch(fault, text, afterSeconds);
   }
 
-  /** Shows a watched fault now, instead of within a second. */
+  /** Evaluates a registered finding immediately, instead of within a second. */
   lookAtFinding(fault: FindingName): void {
     this.#parts.findings.lookAt(fault);
   }
 
-  /** Call it when this agent and one of the other tier have agreed on the time of a signature. */
+  /**
+   * Marks this agent's clock as confirmed. Call it when this agent and one of the other tier have agreed on the time of
+   * a signature.
+   */
   confirmTime(): void {
     this.#parts.time.confirm();
   }
 
-  /** One durable transaction; see `AgentDriver.write`. */
+  /** Commits one durable transaction; see `AgentDriver.write`. */
   async write(write: Write): Promise<WriteOutcome> {
     this.#assertMayWrite(write);
     return this.#driver.write(write);
   }
 
-  /** `assert` throws for a write that the tier does not allow this agent. */
+  /**
+   * Sets a check that runs before each write. `assert` throws if the tier does not allow this agent to make the write.
+   */
   guardWrites(assert: (write: Write) => void): void {
     this.#assertTierAllows = assert;
   }
 
-  /** The agent is not ready while `reasons` returns any. */
+  /** Adds the tier's conditions for readiness. The agent is not ready while `reasons` returns a non-empty list. */
   guardReadiness(reasons: () => readonly string[]): void {
     this.#tierReasons = reasons;
   }
 
-  /** For reads that would hold up the main thread; see `ReaderPool.query`. */
+  /** Runs a query in a separate process, so that it does not block the main thread; see `ReaderPool.query`. */
   async query(sql: string, deadlineMs: number): ReturnType<ReaderPool["query"]> {
     return this.#parts.readers.query(sql, [], deadlineMs);
   }
 
-  /** The store that this agent uses at present; undefined without one. */
+  /** The object store that this agent currently uses for checkpoints. Undefined if none is configured. */
   get checkpointStore(): AgentStore["objects"] | undefined {
     return this.#parts.agentStore?.objects;
   }
@@ -184,12 +202,15 @@ export class Daemon {
     return this.#parts.security?.credentials;
   }
 
-  /** Reader processes that run `program`, so that a listener's clients cannot keep the API from answering. They start with the first query. */
+  /**
+   * Creates a separate pool of query processes that run `program`, so that the clients of another listener cannot
+   * occupy the API's processes. The processes start with the first query.
+   */
   openReaders(program: URL): ReaderPool {
     return openReaders(this.#parts, program);
   }
 
-  /** For another database of this agent; see `Maintenance.restartLogOf`. */
+  /** Restarts the write-ahead log of another SQLite file of this agent; see `Maintenance.restartLogOf`. */
   async restartLogOf(path: string): Promise<void> {
     await this.#parts.maintenance.restartLogOf(path);
   }
@@ -199,7 +220,9 @@ export class Daemon {
     await this.#parts.listeners.listen(listener);
   }
 
-  /** Steps run in reverse order, while the store is still open. */
+  /**
+   * Registers a cleanup step. The steps run in reverse order when the agent stops, while the database is still open.
+   */
   onStop(close: () => Promise<void> | void): void {
     this.#closing.add(close);
   }
@@ -237,7 +260,7 @@ export class Daemon {
       access,
       guard,
     });
-    // Only the normal routes tell a caller that this agent has not caught up.
+    // The fast path is skipped until the agent has caught up, because only the normal routes can report that state.
     const direct: DirectRoute = (url, request) => (this.hasSynced ? handlers?.direct?.(url, request) : undefined);
     const protocol: Listener["protocol"] = ({ anonymous }) =>
       httpProtocol(app, { ...handlers, direct, guard, anonymous });
@@ -246,7 +269,8 @@ export class Daemon {
     if (local !== undefined) {
       const at = local.address.replace(/^unix:/, "");
       await this.listen({ name: "api.local", address: at, anonymous: local.right, protocol }).catch((err: unknown) => {
-        // The socket is a file. Such an agent starts anew once its disk works.
+        // A Unix socket is a file, which a failed disk cannot create. The agent runs without the socket, and restarts
+        // once the disk works again.
         if (this.store.disk.trouble !== "doubtful") throw err;
         this.log.warn({ err }, "cannot open api.local while the disk takes no writes");
       });
@@ -254,7 +278,7 @@ export class Daemon {
     if (this.#parts.notifies) this.onStop(notifySystemd(() => this.agent.readiness(), this.log));
   }
 
-  /** For how long changes have waited for a checkpoint. Undefined without an object store. */
+  /** How long changes have been waiting for a checkpoint. Undefined without an object store. */
   get checkpointWaitingMs(): number | undefined {
     return this.#parts.agentStore && this.#parts.checkpoints.waitingMs();
   }
@@ -264,7 +288,10 @@ export class Daemon {
     await this.#closing.closeAll();
   }
 
-  /** The writes of a revoked host would reach no other agent. */
+  /**
+   * Throws if the tier forbids the write, or if this host is revoked, because the write would then reach no other
+   * agent.
+   */
   #assertMayWrite(write: Write): void {
     const { revoked } = this.access;
     if (revoked !== undefined) throw revoked;
@@ -280,12 +307,13 @@ export class Daemon {
     return Promise.all(recorded).then(() => outcome);
   }
 
+  /** Reports findings about saved rows, which the agent set aside before a restore replaced its data. */
   #watchSalvage(): SalvageFiles {
     const { findings } = this.#parts;
     const files = new SalvageFiles(this.#dataDir.path, this.store.cluster.name, () => findings.look());
     findings.watch("salvaged-rows", () => files.fault);
     findings.watch("rolled-back-rows", () => files.reminder);
-    // Not even the first answer may say that all is well.
+    // Update the findings now, so that even the first response of `/readyz` mentions the saved rows.
     if ((files.fault ?? files.reminder) !== undefined) findings.look();
     return files;
   }

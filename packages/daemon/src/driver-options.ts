@@ -1,4 +1,8 @@
-/** The options of an agent's driver, and what its membership thread gets of them. */
+/**
+ * The options of `AgentDriver`, which connects an agent's replication logic to real sockets and timers. This file also
+ * starts the driver's membership thread, which detects failed members over UDP, with the settings that follow from
+ * these options.
+ */
 import { type AgentConfig, memberOf } from "@patina/replication";
 import type { DataDir } from "@patina/data-dir";
 import type { SealerOptions, Security } from "@patina/security";
@@ -15,16 +19,25 @@ export interface AgentDriverOptions {
   /** The URL of this node's HTTP API, as other members see it. */
   readonly api: string;
   readonly config: AgentConfig;
-  /** Seals datagrams and authenticates streams. Without it members use plaintext. */
+  /**
+   * The keys that encrypt datagrams, and the certificate that authenticates streams. Without them, members use
+   * plaintext.
+   */
   readonly security?: Security;
-  /** Shared memory in which this thread records its current step, for the watchdog. Pass the store the same one. */
+  /**
+   * Shared memory in which the main thread records its current step for the watchdog. The database must use the same
+   * instance.
+   */
   readonly blackBox?: BlackBox;
-  /** Answers members that ask for the time. */
+  /** Returns the header value with which this agent responds when a member asks for the time. */
   readonly tellTime?: () => string;
   readonly watchdog?: WatchdogConfig;
 }
 
-/** Twice the largest cluster. If a sender were forgotten, its old datagrams could be replayed. */
+/**
+ * The number of senders that replay protection tracks, which is twice the size of the largest cluster. If a sender were
+ * forgotten, its old datagrams could be replayed.
+ */
 const SENDERS_REMEMBERED = 10_000;
 
 export async function startMembership(
@@ -51,6 +64,7 @@ export async function startMembership(
   );
 }
 
+/** The settings for encrypting datagrams. Undefined if the cluster uses plaintext. */
 function sealOf({ dataDir, store, config, security }: AgentDriverOptions): SealerOptions | undefined {
   if (security === undefined) return undefined;
   const { nodeId: node, boot } = dataDir.identity;
@@ -65,6 +79,7 @@ function sealOf({ dataDir, store, config, security }: AgentDriverOptions): Seale
   };
 }
 
+/** The configured seeds, without this agent's own address. */
 export function seedsOf({ seeds, advertise }: AgentDriverOptions["gossip"]): string[] {
   return seeds.filter((seed) => seed !== advertise);
 }

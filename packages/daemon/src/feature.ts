@@ -1,15 +1,24 @@
-/** An optional part of an agent. A tier lists its features, and learns their configuration and routes from that list alone. */
+/**
+ * The interface of an optional feature of an agent, such as the DNS server or the Consul API. Each tier (regional
+ * agents and routers) has a list of its features, and gets their configuration sections and routes only through that
+ * list. The tier's own code therefore does not depend on any feature.
+ */
 import type { z } from "zod";
 
-/** `Context` is what the tier offers to it. */
+/** `Context` is the set of services that the tier offers to its features. */
 export interface Feature<Context, Sections extends z.ZodRawShape = z.ZodRawShape> {
-  /** Its sections of the configuration. */
+  /** The schemas of the sections that this feature adds to the configuration file. */
   readonly sections: Sections;
-  /** Called before the API opens, also if the feature is switched off. It should then load no further code. */
+  /**
+   * Is called before the API opens, even if the feature is disabled. A disabled feature should load no further code.
+   */
   start(context: Context, config: z.infer<z.ZodObject<Sections>>): Promise<void> | void;
 }
 
-/** Typed as empty, so that a tier cannot come to depend on a feature's keys. */
+/**
+ * Collects the configuration sections of all features. The result is typed as empty, so that a tier cannot use a
+ * feature's keys.
+ */
 export function sectionsOf(features: readonly Feature<never>[]): Record<never, never> {
   return Object.fromEntries(features.flatMap(({ sections }) => Object.entries(sections)));
 }

@@ -1,7 +1,8 @@
 /**
- * One agent on one host, for both tiers. This package owns the process: its configuration, sockets, threads and timers, and the
- * order in which its parts start and stop. It feeds the pure classes of `replication` and `membership`, and performs their
- * effects. It must not make their decisions, or know what only one tier does.
+ * This package runs one agent on one host, either a regional agent or a router. It owns the process: its configuration,
+ * sockets, threads and timers, and the order in which its components start and stop. The protocol logic is in the
+ * packages `replication` and `membership`, which do no I/O; this package passes them their inputs, and performs the
+ * effects that they return. It must not make their decisions, or contain anything that only one tier needs.
  */
 export { AgentDriver } from "./agent-driver.js";
 export { loadConfig, localConfigOf } from "./config/config-file.js";

@@ -1,11 +1,15 @@
-/** Limits log sweeping to a 25th of the main thread's time. */
+/**
+ * Schedules the database's housekeeping, which removes obsolete entries from the replication log, among other things.
+ * Each small batch of this work is a _sweep_. Sweeps run in the main thread, so they are paced to use at most about a
+ * 25th of its time, and lookups stay fast.
+ */
 import { everySeconds, monotonicMs, type Stop } from "@patina/system";
 
-/** About two milliseconds of work. */
+/** The number of log entries in one sweep, which is about two milliseconds of work. */
 export const SWEEP_ENTRIES = 200;
 const SWEEP_EVERY_MS = 50;
 const PAUSE_PER_SWEEP = 25;
-/** A process that is frozen for an hour in the middle of a sweep must not rest for a day. */
+/** Limits the pause. Otherwise a process that was frozen for an hour in the middle of a sweep would pause for a day. */
 const PAUSE_MAX_MS = 5000;
 
 /** The pause after a sweep that took `tookMs`. */

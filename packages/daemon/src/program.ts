@@ -1,5 +1,7 @@
 /**
- * The frame of both programs: reads arguments, starts the agent, reports the result, and stops on a signal or a fatal error.
+ * The process lifecycle that the regional agent and the router share. Each program's `main.ts` calls `runProgram`,
+ * which parses the arguments, starts the agent, and stops it on a signal. After a fatal error, it prints the cause and
+ * the remedy, and exits with a status that tells a configuration mistake from other failures.
  */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -26,10 +28,13 @@ export interface ProgramInput {
 const EXIT_CONFIG = 78;
 const EXIT_FAILED = 70;
 const LAST_ANSWERS_MS = 100;
-/** A stop that takes longer is cut off. */
+/** If a clean stop takes longer than this, the process exits with a failure. */
 const STOP_WITHIN_MS = 10_000;
 
-/** The database, its copies and its checkpoints hold all rows, so no file of an agent is for other users. Its group keeps what it had. */
+/**
+ * The bits that are added to the umask. The database, its copies and its checkpoints contain all rows, so other users
+ * get no access to the agent's files. The group's permissions are unchanged.
+ */
 const OTHERS = 0o007;
 
 const CONFIG_CODES = new Set([
@@ -44,7 +49,8 @@ const CONFIG_CODES = new Set([
 /** Runs until SIGINT or SIGTERM. A failed start prints the cause and the remedy, and exits with 78 or 70. */
 export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
   const onFatal = (error: AppError): void => {
-    setTimeout(() => exitWith(error), LAST_ANSWERS_MS); // Callers of refused writes still get their answers.
+    // The delay lets the clients of rejected writes receive their responses.
+    setTimeout(() => exitWith(error), LAST_ANSWERS_MS);
   };
   waitForFarAddresses();
   lowerHelperThreadPriority();
@@ -52,7 +58,8 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
   let running: Stoppable | undefined;
   let isStopping = false;
   const stop = (): void => {
-    // A start may wait long for the checkpoint store, and can be interrupted at any step.
+    // Exit immediately during the start, which may wait long for the object store, and is safe to interrupt at any
+    // step.
     if (running === undefined) process.exit(0);
     if (isStopping) return;
     isStopping = true;
@@ -66,7 +73,8 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
     const { configPath, exitWithParent } = readArguments(argv);
     if (exitWithParent) process.stdin.on("end", stop).resume();
     running = await start(configPath, onFatal);
-    limitHeapGrowth(); // Not earlier, since V8 discards its compiled modules of Node when a flag changes.
+    // This must come after the start, because V8 discards Node's precompiled modules when a flag changes.
+    limitHeapGrowth();
   } catch (thrown) {
     return exitWith(asAppError(thrown));
   }
@@ -74,7 +82,7 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
   process.on("SIGTERM", stop);
 }
 
-/** The version in the package. */
+/** Returns Patina's version, from `package.json`. */
 export function releaseVersion(): string {
   const text = readFileSync(new URL("../package.json", import.meta.url), "utf8");
   return (JSON.parse(text) as { version: string }).version;
@@ -86,7 +94,9 @@ export function readSchema(paths: readonly (string | URL)[]): string {
   return readSqlFiles(files, { code: "schema-invalid", hint: "Check schema.paths." }).sql;
 }
 
-/** `--exit-with-parent` ends the program when its standard input closes, so that a supervisor's end leaves no orphans. */
+/**
+ * `--exit-with-parent` stops the program when its standard input closes, so that it does not outlive its supervisor.
+ */
 function readArguments(argv: readonly string[]): { configPath: string; exitWithParent: boolean } {
   const hint = "Start it as: main.js --config FILE.toml";
   let values;

@@ -1,8 +1,12 @@
-/** Errors of an agent that the cluster no longer accepts under its node id, each with what the operator does next. */
+/**
+ * Builds the errors for an agent whose node id has been used by a later process, for example because its data directory
+ * was copied. Each start of an agent has a number, `boot`, which is derived from the clock, and the members accept only
+ * a node's highest number. Each error tells the operator what to do next.
+ */
 import { AppError, type NodeId } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 
-/** A newer process runs with the same node id. */
+/** The error for an agent while a newer process is running with the same node id. */
 export function supersededError(node: NodeId, by: { readonly boot: number; readonly address: string }): AppError {
   const since = new Date(by.boot).toISOString();
   return new AppError(
@@ -16,7 +20,10 @@ export function supersededError(node: NodeId, by: { readonly boot: number; reado
   );
 }
 
-/** The next start uses a number above `boot`, so the cluster accepts it even if this host's clock is behind. */
+/**
+ * Makes the next start use a number above `boot`, so that the cluster accepts it even if this host's clock is behind.
+ * Returns the error with which this process exits.
+ */
 export function startAbove(dataDir: DataDir, boot: number): AppError {
   dataDir.startAbove(boot);
   return new AppError(

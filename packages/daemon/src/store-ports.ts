@@ -1,4 +1,8 @@
-/** What the HTTP API reads straight from the store. */
+/**
+ * Adapts the database for the API routes that only report its state: who owns a row, and the replica's digest. The
+ * digest is a fingerprint of all rows, which `patina verify` compares between agents. Routes get these narrow
+ * interfaces (_ports_) because they may not use the database directly.
+ */
 import type { AgentPort, OwnersPort } from "@patina/api";
 import type { SqliteStore } from "@patina/database";
 
@@ -10,6 +14,7 @@ export function ownersPort(store: SqliteStore): OwnersPort {
   };
 }
 
+/** Reports the digest, together with the latest version that the replica has from each writer (`holdings`). */
 export function digestReport(store: SqliteStore): ReturnType<AgentPort["digest"]> {
   const holdings = [...store.holdings()];
   return {

@@ -1,10 +1,11 @@
 /**
- * Runs users' SELECTs and live queries, and owns their deadlines and memory limits. It must not run them on the agent's main
- * thread, where one slow query would stop all answers and replication.
+ * This package runs users' SELECTs and _live queries_ (subscriptions that stream every change of a SELECT's result),
+ * and enforces their deadlines and memory limits. It must not run them on the agent's main thread, where one slow query
+ * would stop all lookups and replication.
  *
  *   readers/   child processes for single queries, with deadlines and memory limits
- *   engine/    live queries: changed keys come in, row changes for clients go out. It has no clock, thread or process
- *   live/      the thread and the processes in which that engine runs, and its clients
+ *   engine/    turns the keys of changed rows into changes of live queries. It has no clock, thread or process
+ *   live/      the thread and the processes in which that engine runs, and the streams to its clients
  */
 export { addJsonContains } from "./engine/sql-functions.js";
 export { realText, typedCellsText } from "./engine/value-text.js";

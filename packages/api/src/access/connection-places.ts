@@ -1,17 +1,19 @@
 /**
- * Shares a listener's connections among its callers. A connection waits until a request on it is admitted, and then has a place. So silent
- * connections push out only each other, and a caller fills a listener only while no other caller needs it.
+ * Shares a listener's limited number of connections fairly among its callers. A new connection counts as _waiting_
+ * until one of its requests is admitted, and only then gets a _slot_ in its caller's name. Connections that never send
+ * a valid request therefore displace only each other. One caller can use all slots, but only while no other caller
+ * needs any.
  */
 import type { Socket } from "node:net";
 import { Shares } from "@patina/base";
 
-/** Connections that may wait at a full listener. */
+/** The number of connections that may still wait when all slots are taken. */
 const WAITING_MIN = 32;
 
-/** The decisions, for any kind of connection. Each method returns the connection to close, if there is one. */
+/** Assigns the slots, without doing any I/O. `open` and `admit` return the connection that must be closed, if any. */
 export class Places<Connection> {
   readonly #max: number;
-  /** The oldest first. */
+  /** The connections without a slot, oldest first. */
   readonly #waiting = new Set<Connection>();
   readonly #placed = new Shares<Connection>();
 
@@ -26,7 +28,10 @@ export class Places<Connection> {
     return this.#pushOut(oldest);
   }
 
-  /** At a full listener, the caller with the most places loses one. If that is this caller, the connection keeps waiting and is returned. */
+  /**
+   * Gives a connection a slot for the caller that `share` names. If all slots are taken, the caller with the most slots
+   * loses one. If that would be this same caller, the connection keeps waiting, and is itself returned.
+   */
   admit(connection: Connection, share: string): Connection | undefined {
     if (!this.#waiting.has(connection)) return undefined;
     const isFull = this.#placed.size >= this.#max;
@@ -48,7 +53,10 @@ export class Places<Connection> {
   }
 }
 
-/** TLS and HTTP/2 wrap a socket, so the waiting ones are found by their addresses. */
+/**
+ * The waiting connections of all listeners. They are keyed by their addresses, because TLS and HTTP/2 wrap the socket,
+ * so a request does not see the object that was accepted.
+ */
 const waiting = new Map<string | Socket, { readonly places: Places<Socket>; readonly socket: Socket }>();
 const placed = new WeakSet<Socket>();
 
@@ -57,6 +65,7 @@ function keyOf(socket: Socket): string | Socket {
   return remoteAddress === undefined ? socket : `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
 }
 
+/** Registers a newly accepted socket as waiting. If too many are waiting, the oldest is closed. */
 export function noteConnection(places: Places<Socket>, socket: Socket): void {
   const key = keyOf(socket);
   waiting.set(key, { places, socket });
@@ -67,7 +76,7 @@ export function noteConnection(places: Places<Socket>, socket: Socket): void {
   places.open(socket)?.destroy();
 }
 
-/** False if the listener has no place for this connection. */
+/** Claims a slot for the connection of an admitted request. Returns false if the listener has no slot for it. */
 export function noteCaller(wrapped: Socket, share: string): boolean {
   if (placed.has(wrapped)) return true;
   const key = keyOf(wrapped);

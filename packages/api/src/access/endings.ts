@@ -1,14 +1,23 @@
-/** Decides when the end of a credential is worth a warning, and words it. Agents and `patina status` share this. */
+/**
+ * Decides when to warn that a token, a join token or a client certificate is about to expire, and writes the warning.
+ * Agents and `patina status` both use these functions, so that they apply the same rules.
+ */
 
 const DAY_MS = 86_400_000;
-/** The warning begins this long before the end, or in the last third of a shorter term. It lasts as long after the end. */
+/**
+ * A warning begins this long before the expiry, but no earlier than the last third of the credential's lifetime. It
+ * continues for equally long after the expiry.
+ */
 export const WARN_BEFORE_MS = 30 * DAY_MS;
-/** A credential for a day or less is meant to end. The hour allows for certificates, which are dated back. */
+/**
+ * A credential that lasts a day or less is meant to expire, and causes no warning. The extra hour allows for
+ * certificates, which are backdated.
+ */
 const BRIEF_MS = DAY_MS + 3_600_000;
-/** Further credentials are only counted. */
+/** The most credentials that a warning names. The others are only counted. */
 const NAMED_MAX = 5;
 
-/** From when to when a credential was made or last extended; Unix ms. */
+/** The time from a credential's creation or last extension until its expiry, in Unix milliseconds. */
 export interface Span {
   readonly fromMs: number;
   readonly endMs: number;
@@ -18,7 +27,7 @@ export interface Ending extends Span {
   readonly kind: "token" | "join token" | "certificate";
   /** A token's id, or the URI in a certificate. */
   readonly id: string;
-  /** Who uses a token. */
+  /** A token's name, which says who uses it. */
   readonly name?: string;
 }
 
@@ -30,12 +39,15 @@ export function isEnding(span: Span, nowMs: number): boolean {
   return Math.abs(span.endMs - nowMs) < warningMs(span);
 }
 
-/** A credential is in use if a request had it during its warning, or in as long a time before: so a monthly job counts. */
+/**
+ * Whether a request at `atMs` shows that a credential is still in use. Requests count during the warning period and for
+ * equally long before it, so that even a monthly job is noticed in time.
+ */
 export function countsAsUse(span: Span, atMs: number): boolean {
   return atMs < span.endMs && span.endMs - atMs < 2 * warningMs(span);
 }
 
-/** One sentence for each, the earliest first. Undefined for none. */
+/** Joins the warnings about these credentials, earliest expiry first. Returns undefined for an empty list. */
 export function endingsText(endings: readonly Ending[], cluster: string, nowMs: number): string | undefined {
   if (endings.length === 0) return undefined;
   const named = endings.toSorted((a, b) => a.endMs - b.endMs || a.id.localeCompare(b.id)).slice(0, NAMED_MAX);

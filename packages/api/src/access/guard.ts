@@ -1,6 +1,8 @@
 /**
- * Decides for each request of the HTTP API whether its caller may make it. `open` lets everybody in, `report` lets everybody in and
- * lists whom `enforce` would refuse. Web pages of other sites are always refused.
+ * Authorises the requests of the HTTP API. The guard identifies each caller, and checks that it has the permission
+ * (`right`) which the route needs. The setting `api.access` selects the mode: `open` admits everybody, `enforce`
+ * rejects callers without the permission, and `report` admits those _unfit_ callers but lists them. Requests from web
+ * pages of other sites are rejected in every mode.
  */
 import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
@@ -15,7 +17,7 @@ import { type Caller, hasRight, type Level, mayCall, type Need } from "../rights
 export const ACCESS_MODES = ["open", "report", "enforce"] as const;
 export type AccessMode = (typeof ACCESS_MODES)[number];
 
-/** Precedes an IPv4 address at a listener for both families. */
+/** The prefix with which a listener for both IPv4 and IPv6 reports an IPv4 address. */
 const MAPPED = /^::ffff:/;
 
 export interface ApiRequest {
@@ -27,24 +29,28 @@ export interface ApiRequest {
   readonly userAgent: string | undefined;
   readonly authorization: string | undefined;
   readonly certificate: X509Certificate | undefined;
+  /** The header that groups several requests into one entry of the event log. */
   readonly operation?: string | undefined;
-  /** The addresses of the connection's ends; undefined for a Unix socket. */
+  /** The client's IP address (`from`) and this agent's (`to`). Both are undefined for a Unix socket. */
   readonly from: string | undefined;
   readonly to: string | undefined;
   /** What callers without a credential may do at the listener that took the request. */
   readonly anonymous: Level | undefined;
-  /** The connection, and the answer on it if the connection outlasts the request. */
+  /** The connection on which the request arrived. */
   readonly socket?: Socket | undefined;
+  /** The response or connection to destroy if the credential becomes invalid while the request is running. */
   readonly held?: Held | undefined;
 }
 
+/** The access that a request needs. */
 export interface Asked extends Need {
   /** Method and route, for the list of unfit callers. */
   readonly route: string;
-  /** The listener asks for credentials in every mode of the API. */
+  /** Set if the listener requires credentials regardless of `api.access`. */
   readonly isStrict?: boolean;
 }
 
+/** What is logged about a request that needed the `operate` permission. */
 export interface Operated {
   readonly who: string;
   readonly from: string;
@@ -60,14 +66,17 @@ export interface GuardOptions extends IdentifierOptions {
   /** This agent's names, besides its addresses. */
   readonly names: ReadonlySet<string>;
   readonly now: () => Now;
-  /** Set once this agent's own host is revoked. It hears of no further change or revocation, so it answers only `/readyz`. */
+  /**
+   * Returns an error once this agent's own host is revoked. Such an agent receives no further changes or revocations,
+   * so it serves only `/readyz`.
+   */
   readonly shutOut?: () => AppError | undefined;
   readonly onRefused: (code: string) => void;
   readonly onUnfit: (caller: { readonly from: string; readonly problem: string }) => void;
   readonly onOperated: (operated: Operated) => void;
 }
 
-/** The audit line cuts a longer path. */
+/** Longer paths are truncated in the audit log. */
 const PATH_CHARS_MAX = 200;
 const RESOLVING: Need = { right: "discover" };
 
@@ -100,8 +109,10 @@ export class Guard {
   }
 
   /**
-   * Throws `origin-refused`, and with an enforced access also `credential-missing`, `credential-refused`, `right-missing`, and
-   * `too-many` after many failures. Refusals of `operate` get their audit line here.
+   * Checks a request, and returns its lease, which identifies the caller for as long as the request runs. Throws
+   * `origin-refused` in every mode. Under `enforce`, it also throws `credential-missing`, `credential-refused` or
+   * `right-missing`. After many failures from one address, it throws `too-many`. Rejected requests that needed
+   * `operate` are written to the audit log here.
    */
   async admit(request: ApiRequest, asked: Asked): Promise<Lease> {
     const { mode } = this.#options;
@@ -114,7 +125,8 @@ export class Guard {
     const identified = await this.#identifier.identify({ ...request, isCalled });
     const caller = callerOf(identified, request);
     if (mode === "open") return this.#lease(request, caller, asked);
-    // Under `report`, programs may still use any name of this agent.
+    // Under `report`, a client that uses an unknown host name is admitted, but listed, because `enforce` would reject
+    // it.
     const unnamed = mode === "report" ? this.#foreignRefusal(request, true) : undefined;
     const refusal = unnamed ?? refusalOf(identified, caller, asked);
     if (refusal === undefined) return this.#lease(request, caller, asked);
@@ -125,13 +137,16 @@ export class Guard {
     return this.#lease(request, caller, asked);
   }
 
-  /** Throws `agent-unreachable` at a revoked host. */
+  /** Throws `agent-unreachable` if this agent's host has been revoked. */
   assertServes(): void {
     const shutOut = this.#options.shutOut?.();
     if (shutOut !== undefined) throw shutOut;
   }
 
-  /** Whether a request may resolve any app at once. False leaves it to `admit`, which also explains refusals. */
+  /**
+   * A fast, synchronous check for lookups, which returns true if the request may resolve any app. False is not a
+   * rejection: the caller must then use `admit`, which does the full check and explains any error.
+   */
   isReader(request: Omit<ApiRequest, "certificate">): boolean {
     const { host, origin, userAgent, authorization, anonymous, socket, from } = request;
     const { mode } = this.#options;
@@ -141,7 +156,8 @@ export class Guard {
     const isNamed = isStrict && authorization !== undefined;
     const caller = isNamed ? this.#identifier.known(authorization) : ANONYMOUS;
     if (caller === undefined || "refused" in caller) return false;
-    if (isNamed ? !mayCall(caller, RESOLVING) : isStrict && anonymous === undefined) return false;
+    const mayResolve = isNamed ? mayCall(caller, RESOLVING) : !isStrict || anonymous !== undefined;
+    if (!mayResolve) return false;
     return socket === undefined || noteCaller(socket, shareOf(caller, from));
   }
 
@@ -158,7 +174,8 @@ export class Guard {
     const isBinding = this.isEnforced || asked.isStrict === true;
     const caller = isBinding ? known : { ...known, apps: undefined };
     const share = shareOf(caller, from);
-    // Everybody may call a public route, so that earns a connection no place.
+    // A caller without any permission gets no connection slot. Otherwise anybody could take slots by calling a public
+    // route.
     const isLetIn = !isBinding || caller.name !== undefined || caller.level !== undefined;
     if (isLetIn && socket !== undefined && !noteCaller(socket, share)) throw noPlace();
     if (asked.right !== "public" && held !== undefined)
@@ -167,7 +184,7 @@ export class Guard {
     return leaseOn(held, { caller, share, mayReadSecrets, from: from?.replace(MAPPED, ""), operation });
   }
 
-  /** An address that is told to wait gets no more lines in the log. */
+  /** Counts a rejection, and returns the error to throw. A rate-limited address gets no more lines in the audit log. */
   #refuse(refusal: AppError, request: ApiRequest, caller: Caller, { right }: Need): AppError {
     const { now, onRefused } = this.#options;
     const waitMs = this.#failures.count(request.from ?? "this host", now().monotonicMs);
@@ -188,13 +205,17 @@ export class Guard {
     return isSafeName(name) || this.#options.names.has(name);
   }
 
-  /** Stricter than `isOurs`: a credential for another agent's address must not work here. */
+  /**
+   * Whether a signed header that names `host` was meant for this agent. This is stricter than `#isOurs`, which accepts
+   * any IP address, because a header that was signed for another agent's address must not work here.
+   */
   #isCalled(host: string, { to }: ApiRequest): boolean {
     const name = nameIn(host) ?? "";
     return name === to || name === to?.replace(MAPPED, "") || this.#options.names.has(name);
   }
 }
 
+/** The key under which a caller's use of shared limits is counted: its credential's id, or else its address. */
 function shareOf({ ids }: Caller, from: string | undefined): string {
   return ids?.[0] ?? from ?? "this host";
 }
@@ -204,7 +225,7 @@ function callerOf(identified: Identified, { anonymous }: ApiRequest): Caller {
   return identified.name === undefined ? { ...ANONYMOUS, level: anonymous } : identified;
 }
 
-/** Undefined if the caller may make the request. */
+/** Returns the error with which `enforce` rejects the request, or undefined if the caller may make it. */
 function refusalOf(identified: Identified, caller: Caller, need: Need): AppError | undefined {
   const { right } = need;
   if (right === "public") return undefined;

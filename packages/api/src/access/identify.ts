@@ -1,6 +1,7 @@
 /**
- * Finds out who calls: by a bearer token, by a header that a certificate has signed, or by the certificate of the connection.
- * Results of the slower checks are kept for the next requests.
+ * Authenticates the caller of an API request, for the guard that then checks its permission. A caller can present a
+ * bearer token, a header that is signed with a certificate's key, or a TLS client certificate. The results of hash and
+ * signature checks are cached, but expiry and revocation are checked again for every request.
  */
 import { createHash, timingSafeEqual, type X509Certificate } from "node:crypto";
 import {
@@ -16,6 +17,7 @@ import { type Caller, isLevel, parseScope } from "../rights.js";
 import type { Span } from "./endings.js";
 import { checkToken, type StoredToken, type TokenRules } from "./token-check.js";
 
+/** The parts of a request that authentication needs. */
 export interface Presented {
   readonly method: string;
   /** Path and query. */
@@ -23,7 +25,7 @@ export interface Presented {
   readonly authorization: string | undefined;
   /** The certificate of the connection, if the client sent one. */
   readonly certificate: X509Certificate | undefined;
-  /** True if this agent was called by this name or address. */
+  /** Whether this host name or address belongs to this agent. */
   readonly isCalled: (host: string) => boolean;
 }
 
@@ -34,10 +36,10 @@ export const ANONYMOUS: Caller = { name: undefined, level: undefined, isMember: 
 const SIGNED = "Patina ";
 const TOKEN = /^patina_([0-9a-f]{16})_[\w-]{43}$/;
 const UNKNOWN_TOKEN = "the token is unknown here, or was revoked";
-/** Checked headers and certificates that are kept. Beyond that, the oldest are checked again. */
+/** The most verified credentials that each cache holds. An evicted credential is verified again at its next use. */
 const KEPT_MAX = 10_000;
 
-/** A token by its id, or a client's certificate by the id that would revoke it. */
+/** A credential that a request has used. For a client certificate, `id` is the id under which it would be revoked. */
 export type Used =
   | { readonly kind: "token"; readonly id: string }
   | ({ readonly kind: "certificate"; readonly id: string; readonly name: string } & Span);
@@ -46,7 +48,7 @@ export interface IdentifierOptions extends TokenRules {
   readonly tokenOf: (id: string) => StoredToken | undefined;
   /** True for another port of this agent's host, where an agent of the other tier may listen. */
   readonly isNeighbour?: (addressee: Addressee) => boolean;
-  /** Hears of each request, and of each look at an open stream, so it has to be cheap. */
+  /** Is called for every request, and for every periodic check of an open stream, so it has to be cheap. */
   readonly onUsed?: (used: Used) => void;
 }
 
@@ -54,7 +56,7 @@ export function hashOf(token: string): string {
   return createHash("sha256").update(token).digest("hex");
 }
 
-/** `random` returns that many unguessable bytes. */
+/** Generates a new token. `random` must return the given number of cryptographically secure bytes. */
 export function newTokenText(random: (bytes: number) => Uint8Array): { readonly id: string; readonly token: string } {
   const id = Buffer.from(random(8)).toString("hex");
   return { id, token: `patina_${id}_${Buffer.from(random(32)).toString("base64url")}` };
@@ -67,15 +69,22 @@ export function idInToken(text: string): string | undefined {
 
 export class Identifier {
   readonly #options: IdentifierOptions;
+  /** Verified callers, keyed by their signed header or their certificate's fingerprint. */
   readonly #kept = new Map<string, { readonly caller: Caller; readonly untilMs: number }>();
-  /** By header. A token's hash is checked once for each stored state, which `tokenOf` replaces with every change. */
+  /**
+   * Verified tokens, keyed by their header. An entry is valid while `tokenOf` returns the same object, which it
+   * replaces whenever the token changes.
+   */
   readonly #tokens = new Map<string, { readonly stored: StoredToken; readonly caller: Caller }>();
 
   constructor(options: IdentifierOptions) {
     this.#options = options;
   }
 
-  /** At once, for a token or a credential that was checked a moment ago; undefined if a check has to be waited for. */
+  /**
+   * Identifies a token, or a signed header that was verified recently. Returns undefined if the asynchronous `identify`
+   * is needed.
+   */
   known(authorization: string): Identified | undefined {
     const token = this.#tokens.get(authorization);
     if (token !== undefined && this.#options.tokenOf(token.stored.id) === token.stored) return held(token.caller);
@@ -127,13 +136,15 @@ export class Identifier {
     const { authoritiesOf, cluster, isNeighbour, wallMs } = this.#options;
     if (!authorization.startsWith(SIGNED)) return { refused: "its kind of credential is unknown" };
     if (isIdentity(authorization)) {
-      // A worker receives the routers' headers. Passing one to the router on its own host must not make it a member of the global tier.
+      // Routers send their signed headers to workers. If a worker replays such a header to a router on its own host,
+      // the worker must not be taken for a member of the global tier.
       const isOurs = (addressee: Addressee, signer: Certified): boolean =>
         isCalled(addressee.host) && !(signer.cluster === cluster && isNeighbour?.(addressee) === true);
       const owner = await verifyIdentity(authorization, isOurs, authoritiesOf, wallMs());
       return "refused" in owner ? owner : this.#keep(authorization, owner, owner.untilMs);
     }
-    // Borders sign each request. The tier checks those with a body.
+    // A region's publisher signs each request individually. Only requests without a body are verified here; the
+    // router's own routes verify the others.
     const request = { method, path: url, body: new Uint8Array() };
     const verified = await verifyRequest(authorization, request, authoritiesOf, wallMs());
     return "refused" in verified ? verified : this.#byCertificate(leafOf(authorization.slice(SIGNED.length)));
@@ -147,7 +158,8 @@ export class Identifier {
   #keep(key: string, owner: Certified | { readonly refused: string }, untilMs: number): Identified {
     if ("refused" in owner) return owner;
     const { cluster } = this.#options;
-    // Agents know other authorities in order to recognize their members, and for nothing else.
+    // Other clusters' CAs are trusted only to identify those clusters' members, so their client certificates are
+    // rejected.
     if (owner.node === undefined && owner.cluster !== cluster)
       return { refused: `its certificate is for ${owner.cluster}, and this agent belongs to ${cluster}` };
     const caller = callerOf(owner, this.#options);

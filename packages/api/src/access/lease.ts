@@ -1,10 +1,15 @@
-/** An admitted request holds a lease, which ends with its connection or its credential. */
+/**
+ * Ties a running API request to its credential. The guard gives each admitted request a _lease_, which tells routes who
+ * is calling, and signals when their work should stop. Streaming requests can run for days, so `Leases` rechecks their
+ * credentials, and closes a request whose credential has expired or been revoked. These leases are unrelated to the
+ * leases of registrars.
+ */
 import type { Caller } from "../rights.js";
 
 /** A credential is checked this often while its request lasts. */
 const LOOK_EVERY_MS = 500;
 
-/** The answer or the connection that a request's work hangs on. Destroying it ends that work. */
+/** The response or the connection that a request's work depends on. Destroying it stops that work. */
 export interface Held {
   readonly destroyed: boolean;
   destroy(): unknown;
@@ -13,18 +18,21 @@ export interface Held {
 
 export interface Lease {
   readonly caller: Caller;
-  /** Names the caller where callers share a budget: its credential, or else its address. */
+  /** The key under which the caller's use of shared limits is counted: its credential's id, or else its address. */
   readonly share: string;
-  /** The caller may read the rows of tokens. */
+  /** Whether the caller's SQL may read the table of tokens. */
   readonly mayReadSecrets: boolean;
-  /** The caller's address, and the header that names its operation. Both are for the record of events. */
+  /** The caller's address, and the header that names its operation. Both are recorded in the event log. */
   readonly from?: string | undefined;
   readonly operation?: string | undefined;
-  /** Aborts when the answer is over, the client has left, or the credential has ended. */
+  /** Aborts when the response is complete, the client has disconnected, or the credential has become invalid. */
   readonly signal: AbortSignal;
 }
 
-/** Most requests never ask for the signal, and creating one takes longer than admitting them. */
+/**
+ * Creates a lease. Its signal is created lazily, because most requests never use it, and creating one takes longer than
+ * admitting a request.
+ */
 export function leaseOn(held: Held | undefined, terms: Omit<Lease, "signal">): Lease {
   let ended: AbortController | undefined;
   return {
@@ -41,18 +49,20 @@ export function leaseOn(held: Held | undefined, terms: Omit<Lease, "signal">): L
 
 interface Watched {
   readonly whyEnded: Caller["whyEnded"];
-  /** The connection, which may close without a word to a pipelined answer. */
+  /** The connection is checked too, because a pipelined response gets no `close` event when its connection closes. */
   readonly socket: Pick<Held, "destroyed"> | undefined;
+  /** Whether the last check found the credential invalid. */
   isDue: boolean;
 }
 
-/** Cuts the requests whose credential has ended. The limits on connections bound their number. */
+/** Closes running requests whose credential is no longer valid. The limits on connections bound how many it watches. */
 export class Leases {
   readonly #watched = new Map<Held, Watched>();
   readonly #haveAllEnded: () => boolean;
   readonly #onCut: () => void;
   #timer: NodeJS.Timeout | undefined;
 
+  /** `haveAllEnded` returns true if every request must be closed, because this agent's own host was revoked. */
   constructor(haveAllEnded: () => boolean, onCut: () => void) {
     this.#haveAllEnded = haveAllEnded;
     this.#onCut = onCut;
@@ -75,7 +85,10 @@ export class Leases {
     this.#timer = undefined;
   }
 
-  /** The cut comes at the second look, so that a token that revokes itself still gets its answer. */
+  /**
+   * A request is closed only at the second failed check, so that a request which revokes its own token still gets its
+   * response.
+   */
   #judge(held: Held, watched: Watched): void {
     const wasDue = watched.isDue;
     watched.isDue = this.#haveAllEnded() || watched.whyEnded?.() !== undefined;

@@ -1,4 +1,8 @@
-/** Applies the guard to each route, by the right that its declaration names. */
+/**
+ * The Hono middleware that authorises every API request before its route runs. It looks up the permission (`right`) in
+ * the route's declaration, and asks the guard to admit the request. The resulting _lease_, which identifies the caller,
+ * is stored in the request's context, where routes read it with `leaseOf`.
+ */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { matchesApp, must } from "@patina/base";
 import type { Tier } from "@patina/contract";
@@ -21,11 +25,14 @@ export interface ServerBindings {
 const LEASE = "patina-lease";
 const IS_READER = "patina-is-reader";
 const AUDIT = "patina-audit";
-/** Routes about one app begin so. */
+/** Matches the routes that concern a single app. */
 const OF_ONE_APP = /^\/v1\/apps\/:app\//;
 
 export interface TierAccess {
-  /** For routes with `isSigned`: checks the header before the body is read, and returns the name under which the signer shares budgets. */
+  /**
+   * Authenticates requests to routes with `isSigned`, in place of the guard. It checks the header before the body is
+   * read, and returns the key under which the sender's use of shared limits is counted.
+   */
   readonly checkSigned?: ((c: Context) => Promise<string>) | undefined;
 }
 
@@ -33,7 +40,7 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
   return async (c, next) => {
     const matched = matchedRoutes(c).find(({ method }) => method !== "ALL");
     const declared = matched && declarationOf(matched);
-    if (declared === undefined) return c.notFound(); // Its body stays unread.
+    if (declared === undefined) return c.notFound(); // The request's body is never read.
     const { at: route, path, right, isSigned, checksApps, guestsAt } = declared;
     const { incoming, outgoing, anonymous } = c.env as ServerBindings;
     if (isSigned === true) {
@@ -60,7 +67,10 @@ export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAcces
   };
 }
 
-/** Reads the name as the route will, since hono gives a middleware none of the route's parameters. */
+/**
+ * Reads the `app` parameter exactly as the route will. Hono gives a middleware none of the route's parameters, so this
+ * briefly points the request at the route.
+ */
 function appIn(c: Context): string | undefined {
   const own = c.req.routeIndex;
   c.req.routeIndex = matchedRoutes(c).findIndex(({ method }) => method !== "ALL");
@@ -69,24 +79,27 @@ function appIn(c: Context): string | undefined {
   return app;
 }
 
-/** Without a guard, everybody has the same lease. */
+/** Returns the request's lease. If the API has no guard, every request gets an anonymous, unrestricted lease. */
 export function leaseOf(c: Context): Lease {
   const lease = c.get(LEASE) as Lease | undefined;
   return lease ?? { caller: ANONYMOUS, share: "", mayReadSecrets: true, signal: c.req.raw.signal };
 }
 
-/** For routes with `checksApps`. Throws `right-missing`. */
+/**
+ * Throws `right-missing` if the caller's token is limited to other apps. Routes with `checksApps` must call this
+ * themselves.
+ */
 export function assertOwnApp(caller: Caller, app: string | undefined): void {
   if (caller.apps !== undefined && !matchesApp(caller.apps, app))
     throw rightMissing(caller, { right: "discover", app });
 }
 
-/** Adds words to the request's audit line. */
+/** Adds a detail, such as a new token's id, to the request's line in the audit log. */
 export function audit(c: Context, detail: string): void {
   c.set(AUDIT, detail);
 }
 
-/** For public routes: true if the caller may read the cluster's data. Always true unless access is enforced. */
+/** Tells a public route whether its caller may also read the cluster's data. Always true unless access is enforced. */
 export function isReader(c: Context): boolean {
   return c.get(IS_READER) !== false;
 }

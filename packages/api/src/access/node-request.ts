@@ -1,4 +1,8 @@
-/** Reads what the guard needs from a request of Node's server. */
+/**
+ * Converts a request of Node's HTTP server into an `ApiRequest`, which has the headers, addresses and certificate that
+ * the access guard checks. In both functions, `anonymous` is the permission that the listener gives to callers without
+ * a credential.
+ */
 import type { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
@@ -7,7 +11,10 @@ import type { ApiRequest } from "./guard.js";
 import type { Held } from "./lease.js";
 import type { Level } from "../rights.js";
 
-/** `held` is the answer, or the connection after an upgrade. */
+/**
+ * `held` is what the guard destroys if the credential becomes invalid: the response, or the connection after an
+ * upgrade.
+ */
 export function apiRequestOf(request: IncomingMessage, anonymous: Level | undefined, held: Held): ApiRequest {
   const { method = "GET", url = "/", headers, socket } = request;
   const { host, origin, authorization } = headers;
@@ -28,7 +35,10 @@ export function apiRequestOf(request: IncomingMessage, anonymous: Level | undefi
   };
 }
 
-/** Reads the raw headers, because creating an object of them would take a tenth of a fast request's time. */
+/**
+ * A cheaper conversion for the fast path of lookups. It scans the raw headers, because building Node's `headers` object
+ * would take a tenth of such a request's time.
+ */
 export function quickRequestOf(
   { rawHeaders, socket }: IncomingMessage,
   anonymous: Level | undefined,
@@ -36,6 +46,7 @@ export function quickRequestOf(
   const named: Record<string, string | undefined> = {};
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i] ?? "";
+    // These are the lengths of `host`, `origin`, `user-agent` and `authorization`.
     if (name.length === 4 || name.length === 6 || name.length === 10 || name.length === 13) {
       named[name.toLowerCase()] = rawHeaders[i + 1];
     }

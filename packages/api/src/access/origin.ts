@@ -1,6 +1,7 @@
 /**
- * Keeps web pages from using the API through a browser on a worker. A page of another site sends its own address as `Origin`. A
- * page whose name was pointed at this host (DNS rebinding) sends that name as `Host`.
+ * Prevents web pages from using the API through a browser that can reach an agent, such as a browser on a worker. The
+ * access guard checks every request for two cases. A page of another site sends its own address in the `Origin` header.
+ * A page whose domain has been pointed at this host (DNS rebinding) sends that domain in the `Host` header.
  */
 import { isIP } from "node:net";
 
@@ -11,8 +12,9 @@ export interface Addressed {
 }
 
 /**
- * Why the request is refused, in words; undefined if it is not. `isOurs` knows the names of this agent. Without `isStrict`, programs
- * may use other names as well: only browsers resolve names that a stranger chose.
+ * Returns why the request must be rejected, or undefined if it is acceptable. `isOurs` recognises this agent's host
+ * names. Without `isStrict`, clients other than browsers may use any name, because only browsers resolve names that an
+ * attacker has chosen.
  */
 export function foreignProblem(
   { host, origin, userAgent = "" }: Addressed,
@@ -27,7 +29,7 @@ export function foreignProblem(
   return from !== undefined && from === host ? undefined : `a page of ${origin} may not use this agent`;
 }
 
-/** True for names that no stranger can point at this host. */
+/** True for names that an attacker cannot point at this host through DNS. */
 export function isSafeName(name: string): boolean {
   return isIP(name) !== 0 || name === "localhost" || name.endsWith(".localhost");
 }

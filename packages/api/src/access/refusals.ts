@@ -1,15 +1,20 @@
-/** Limits the answers to failed attempts by address, and lists the callers that an enforced access would refuse. */
+/**
+ * Two records that the API's access guard keeps about callers without permission. `FailureLimiter` counts the rejected
+ * requests of each address, so that the guard can rate-limit them. `UnfitCallers` lists the callers that are admitted
+ * under `api.access = "report"` but that `enforce` would reject, so that an operator can fix them before enforcing
+ * access.
+ */
 import type { RouteRight } from "../rights.js";
 
 /**
- * Failures per address and minute. Further ones are answered with 429. Tokens cannot be guessed, so this only keeps a broken
- * client from filling the log and the processor.
+ * The most failures per address and minute; further failures get status 429. Tokens cannot be guessed, so the limit
+ * only keeps a broken client from flooding the log and wasting processor time.
  */
 const FAILURES_MAX = 1000;
 const WINDOW_MS = 60_000;
-/** Addresses whose failures are counted. With more, the oldest counts are forgotten. */
+/** The most addresses whose failures are counted. Beyond this, the oldest counts are forgotten. */
 const ADDRESSES_MAX = 10_000;
-/** Callers that are listed. Further ones are only counted. */
+/** The most callers that are listed. The requests of further callers are only counted. */
 const LISTED_MAX = 1000;
 
 export class Failures {
@@ -28,7 +33,7 @@ export class Failures {
   }
 }
 
-/** A caller that is let in although it lacks the right. */
+/** A caller that was admitted although it lacks the required permission (`right`). */
 export interface UnfitCaller {
   readonly from: string;
   /** Undefined without a valid credential. */
@@ -38,16 +43,16 @@ export interface UnfitCaller {
   /** The last request: method and route. */
   readonly route: string;
   readonly requests: number;
-  /** Unix ms. */
+  /** The time of the last request, in Unix milliseconds. */
   readonly lastMs: number;
 }
 
 export class UnfitCallers {
   readonly #callers = new Map<string, UnfitCaller>();
-  /** Requests of callers that are not listed. */
+  /** The number of requests from callers that did not fit into the list. */
   leftOut = 0;
 
-  /** True for a caller that was not listed yet. */
+  /** Records a request. Returns true if it has added a new caller to the list. */
   note(caller: Omit<UnfitCaller, "requests">): boolean {
     const { from, name = "", right, problem } = caller;
     const key = [from, name, right, problem].join("\0");
@@ -60,7 +65,7 @@ export class UnfitCallers {
     return before === undefined;
   }
 
-  /** The latest first. */
+  /** Lists the callers, most recent request first. */
   list(): readonly UnfitCaller[] {
     return [...this.#callers.values()].toSorted((a, b) => b.lastMs - a.lastMs);
   }

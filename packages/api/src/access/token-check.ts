@@ -1,38 +1,48 @@
-/** Judges a stored token: its expiry, its issuers, and the operator's signature where the cluster asks for one. */
+/**
+ * Decides whether a stored API token is still valid. A token is invalid if it has expired, or if it or one of its
+ * _issuers_ (the chain of credentials that created it) has been revoked. With `api.signed_operators`, a token with the
+ * `operate` permission also needs a _grant_, which is a signature by an operator's certificate. Any member can write a
+ * token's row, but cannot forge a grant.
+ */
 import { createHash } from "node:crypto";
 import { type AuthoritiesOf, extensionOf, type Grant, grantedBy, keepingOf, tokenId } from "@patina/security";
 import { parseScope } from "../rights.js";
 
-/** Who made a token. Tokens of earlier releases have no such record. */
+/** Records who created a token. Tokens of earlier releases have no such record. */
 export interface TokenOrigin {
   /** The caller's name. */
   readonly by: string;
   /** The ids of the caller's credential and of its issuers. */
   readonly issuers: readonly string[];
-  /** Unix ms. */
+  /** When the token was created, in Unix milliseconds. */
   readonly at: number;
   readonly grant?: Grant | undefined;
-  /** The signature of an operator who took the token over, and the end that it had then. */
+  /**
+   * The signature of an operator who took the token over from a revoked issuer, and the token's expiry at that time.
+   */
   readonly keeper?: (Grant & { readonly expiresMs: number }) | undefined;
 }
 
-/** A later end for a token. It is a record of its own, so writing it cannot bring back a token that was deleted elsewhere. */
+/**
+ * A later expiry time for a token. It is a separate record, so that writing it cannot bring back a token that another
+ * agent has deleted.
+ */
 export interface Extension {
-  /** Both in Unix ms. */
+  /** The new expiry time, and the time at which the token was extended (`at`), both in Unix milliseconds. */
   readonly expiresMs: number;
   readonly at: number;
   readonly grant?: Grant | undefined;
 }
 
-/** A token as agents store it. A copy of the database does not have its text. */
+/** A token as agents store it. The secret text is not stored, so a copy of the database does not reveal it. */
 export interface StoredToken {
   readonly id: string;
   readonly name: string;
-  /** As `scopeText` writes it. */
+  /** The token's permission and any limit to certain apps, in the format of `scopeText`. */
   readonly right: string;
-  /** SHA-256 in hex. */
+  /** The SHA-256 hash of the token's text, in hex. */
   readonly hash: string;
-  /** The end that it was made with; Unix ms. */
+  /** The original expiry time, without extensions, in Unix milliseconds. */
   readonly expiresMs: number;
   readonly origin?: TokenOrigin | undefined;
   readonly extension?: Extension | undefined;
@@ -43,18 +53,20 @@ export interface TokenRules {
   readonly authoritiesOf: AuthoritiesOf;
   readonly isRevoked: (id: string) => boolean;
   readonly wallMs: () => number;
-  /** A token with the right `operate` needs an operator's signature. */
+  /** Whether tokens with the `operate` permission need an operator's signature. */
   readonly needsGrants?: boolean;
 }
 
 export interface CheckedToken {
-  /** Its own id, then those of its issuers. */
+  /** The token's own id, followed by those of its issuers. Revoking any of them invalidates the token. */
   readonly ids: readonly string[];
-  /** With its extension; Unix ms. */
+  /** The expiry time, including any extension, in Unix milliseconds. */
   readonly endMs: number;
-  /** Why it is refused now; undefined while it holds. Cheap enough for each request. */
+  /**
+   * Returns why the token is invalid now, or undefined if it is valid. It is cheap enough to call for every request.
+   */
   readonly problem: () => string | undefined;
-  /** Like `problem`, without the expiry: what no extension mends. */
+  /** Like `problem`, but ignores the expiry. It returns only the problems that an extension would not fix. */
   readonly defect: () => string | undefined;
 }
 
@@ -67,7 +79,7 @@ export function checkToken(stored: StoredToken, rules: TokenRules): CheckedToken
   const signers = kept?.signers ?? ("refused" in signer ? [] : [signer.id]);
   const term = termOf(stored.id, kept?.endMs ?? stored.expiresMs, stored.extension, isNeeded, rules);
   const { endMs } = term;
-  // A member could write other issuers into the row, but not another signature.
+  // The signers count as issuers too, because a member could falsify the row's list of issuers, but not a signature.
   const ids = [...new Set([tokenId(stored.id), ...signers, ...term.signers, ...issuers])];
   const defect = (): string | undefined => {
     const revoked = ids.find(isRevoked);
@@ -86,18 +98,21 @@ export function needsGrant({ right }: StoredToken, { needsGrants }: TokenRules):
   return needsGrants === true && parseScope(right).right === "operate";
 }
 
-/** Stands for a token's text in what an operator signs, and opens nothing. */
+/** Identifies a token's text in the data that an operator signs. The fingerprint itself grants no access. */
 export function fingerprintOf({ hash }: StoredToken): string {
   return createHash("sha256").update(hash).digest("hex");
 }
 
-/** An end in Unix ms, and the certificate that answers for it if one has to. */
+/** An expiry time in Unix milliseconds, and the id of the certificate that signed it, if a signature is required. */
 export interface Term {
   readonly endMs: number;
   readonly signers: readonly string[];
 }
 
-/** An extension counts if it is later than `endMs`, and has an operator's signature where that `isSigned`. */
+/**
+ * Applies an extension to the expiry time `endMs`. The extension is ignored if it is not later, or if it needs an
+ * operator's signature and has no valid one.
+ */
 export function termOf(
   id: string,
   endMs: number,
@@ -113,7 +128,7 @@ export function termOf(
   return signer === undefined || "refused" in signer ? unchanged : { endMs: expiresMs, signers: [signer.id] };
 }
 
-/** Undefined unless an operator has taken the token over with a valid signature. */
+/** Returns the expiry time and the signer if an operator has taken the token over with a valid signature. */
 function keepingIn(stored: StoredToken, { cluster, authoritiesOf }: TokenRules): Term | undefined {
   const keeper = stored.origin?.keeper;
   if (keeper === undefined) return undefined;

@@ -1,11 +1,12 @@
 /**
- * Loads any number of objects from a stream of lines, one slice at a time.
+ * Loads any number of rows into a table from a request body with one JSON object per line (NDJSON). The rows are
+ * written in small batches, called _slices_, so that neither this agent nor its peers are blocked:
  *
  *   bytes ─► lines ─► objects ─► slice ─► one transaction ─► only now the next slice is read
  *
- * Slices are small, so that neither this agent nor its peers are blocked. The slices of all loads at an agent take turns, so
- * many loads weigh no more than one. When a line is refused, the lines before it are written and the lines after it are not, unless
- * the sender asked to continue: then every other line is written, and the refused ones are reported.
+ * The slices of all loads at an agent take turns, so many loads burden it no more than one. If a line is rejected, the
+ * lines before it are written, and the lines after it are not. If the client asked to continue after errors, all valid
+ * lines are written, and the rejected lines are reported.
  */
 import { AppError, asAppError, type ErrorCode, type RowWrite, type Write, type WriteOutcome } from "@patina/base";
 import type { LimitFunction } from "p-limit";
@@ -14,18 +15,21 @@ import { readObjectLine } from "./object-line.js";
 import { type Rejected, RejectedLines } from "./rejected-lines.js";
 
 export interface BulkLimits {
-  /** The rows of one transaction. A slice also ends when its text exceeds the limit below. */
+  /** The most rows in one slice. A slice also ends when its text reaches `sliceBytesMax`. */
   readonly sliceRowsMax: number;
   readonly sliceBytesMax: number;
   readonly lineBytesMax: number;
-  /** Concurrent loads per agent. As many again are only for callers that have none. Further ones get `too-many`. */
+  /**
+   * The most concurrent loads per agent. The same number again is reserved for callers that have no load running.
+   * Further loads are rejected with `too-many`.
+   */
   readonly loadsMax: number;
-  /** A load ends when no bytes arrive for this long. */
+  /** A load times out if no bytes arrive for this long. */
   readonly idleMs: number;
-  /** How often, and how much later, a slice is retried when the store is busy or its queue is full. */
+  /** How often a slice is retried, after `retryAfterMs` each time, if the database is busy or its queue is full. */
   readonly retriesMax: number;
   readonly retryAfterMs: number;
-  /** Rejected lines that an answer lists. Beyond this it only counts them. */
+  /** The most rejected lines that a response lists. The others are only counted. */
   readonly rejectedMax: number;
 }
 
@@ -40,15 +44,15 @@ export const defaultBulkLimits: BulkLimits = {
   rejectedMax: 1000,
 };
 
-/** What an invalid line does to its load. */
+/** Whether a load stops at an invalid line, or skips it and continues. */
 export type OnError = "stop" | "continue";
 
 export interface BulkParts {
   readonly table: string;
-  /** What every row gets in addition to its values. */
+  /** The write options that apply to every row. */
   readonly row: Pick<RowWrite, "typed" | "deleted" | "condition">;
   readonly write: (write: Write) => Promise<WriteOutcome>;
-  /** Shared by all loads of an agent. */
+  /** The queue, shared by all loads of an agent, in which their slices take turns. */
   readonly turns: LimitFunction;
   readonly limits: BulkLimits;
   readonly onError: OnError;
@@ -145,7 +149,7 @@ export class BulkLoad {
     await this.#writeApart(slice);
   }
 
-  /** Writes each row as a transaction of its own. They are sent at once, in order, so that the store commits them together. */
+  /** Writes each row as its own transaction. All are submitted together and in order, so that they share one commit. */
   async #writeApart(rows: readonly SlicedRow[]): Promise<void> {
     const { write, turns } = this.#parts;
     const outcomes = await turns(async () => {
@@ -164,8 +168,9 @@ export class BulkLoad {
   }
 
   /**
-   * Rows that are refused together are halved until the invalid ones are alone, which takes a few short writes. Nothing is rejected
-   * that was not refused alone, because another write may have changed something in between.
+   * Writes rows as one transaction. If that is rejected, it bisects them until each invalid row is alone, which takes a
+   * few short writes. A row is reported only after it has failed on its own, because another client's write may have
+   * changed the outcome in between.
    */
   async #writeInOrder(rows: readonly SlicedRow[]): Promise<void> {
     const error = await this.#write(rows);
@@ -211,7 +216,7 @@ function refused(thrown: unknown): Extract<WriteOutcome, { ok: false }> {
   return { ok: false, error: asAppError(thrown) };
 }
 
-/** Adds the line to an error, and the field if it is certain. */
+/** Adds the line number to an error, and also the faulty field if that can be identified with certainty. */
 function atLine(line: number, error: AppError, write?: RowWrite): AppError {
   const field = error.details["field"] ?? (write === undefined ? undefined : fieldNamed(error.message, write));
   return new AppError(error.code, error.message, {
@@ -221,7 +226,10 @@ function atLine(line: number, error: AppError, write?: RowWrite): AppError {
   });
 }
 
-/** A constraint's message quotes its expression. Returns the object's only column that it mentions outside string literals. */
+/**
+ * Finds the column that violated a constraint. SQLite's message quotes the constraint's expression, so this returns the
+ * row's column that the message mentions outside string literals, if there is exactly one.
+ */
 function fieldNamed(message: string, { values }: RowWrite): string | undefined {
   const words = new Set(message.replaceAll(/'[^']*'/g, " ").match(/\w+/g));
   const named = Object.keys(values).filter((column) => words.has(column));

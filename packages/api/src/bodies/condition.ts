@@ -1,8 +1,12 @@
-/** Turns `If-Match` and `If-None-Match` (RFC 9110, 13.1) into a condition of a write. */
+/**
+ * Parses the headers `If-Match` and `If-None-Match` (RFC 9110, 13.1) for the routes that write rows as objects. A
+ * client uses them to write a row only if it is absent, if it exists, or if it is unchanged since the client read it. A
+ * row's version is identified by a _tag_, which the client receives in the `ETag` header.
+ */
 import { AppError, type RowCondition } from "@patina/base";
 import type { Context } from "hono";
 
-/** A version tag in a header. */
+/** Formats a row's version tag as the value of an `ETag` header. */
 export function etagOf(tag: string): string {
   return `"${tag}"`;
 }
@@ -24,7 +28,10 @@ export function conditionOf(c: Context): RowCondition | undefined {
   return match === "*" ? { kind: "exists" } : { kind: "at", tags: tagsIn(match) };
 }
 
-/** Throws `bad-request` for a tag with several objects, since a tag belongs to one object. */
+/**
+ * Call this for a request with several objects. It throws `bad-request` if the condition has a tag, because a tag
+ * belongs to one object.
+ */
 export function refuseTagsOfMany(condition: RowCondition | undefined): void {
   if (condition?.kind !== "at") return;
   throw new AppError("bad-request", "If-Match with a tag applies to one object, and the request has several", {

@@ -1,4 +1,8 @@
-/** Checks a request's body against its route's declaration. */
+/**
+ * Validates a request's JSON body against the zod schema in its route's declaration, and returns it with the right
+ * type. Route handlers call `bodyOf`. Long lists are limited and validated in parts, so that a huge invalid body cannot
+ * use up the agent's time and memory.
+ */
 import { AppError, must } from "@patina/base";
 import type { Body, Route } from "@patina/contract";
 import type { Context } from "hono";
@@ -6,7 +10,10 @@ import { z } from "zod";
 import type { ListLimit } from "./exact-json.js";
 import { jsonBody } from "./json-body.js";
 
-/** Of a list that is neither rows nor statements. Zod would check every item before it counts them. */
+/**
+ * The most items in a list other than one of rows or statements. It is enforced before parsing, because zod would
+ * validate every item before it counts them.
+ */
 export const LIST_ITEMS_MAX = 50_000;
 /** Zod describes every mistake of a list, so a long one is checked in parts of this size. */
 const CHECKED_AT_ONCE = 1000;
@@ -20,7 +27,10 @@ const ANY_LIST: ListLimit = {
     }),
 };
 
-/** For a body that is a list of rows. Only the rows that change count for a transaction's limit, and only the store knows which do. */
+/**
+ * The limit for a body that is a list of rows, which applies only to nested lists. The outer list is exempt, because a
+ * transaction's limit counts only the rows that change, and only the database knows which rows do.
+ */
 export const INNER_LISTS: ListLimit = { ...ANY_LIST, appliesAt: (depth) => depth > 1 };
 
 /** Reads the request's body. Throws `bad-request` unless it matches the route. */
@@ -28,7 +38,7 @@ export async function bodyOf<R extends Route>(c: Context, route: R): Promise<Bod
   return checked(route, await jsonBody(c, ANY_LIST));
 }
 
-/** Throws `bad-request` unless the value is a body of the route. */
+/** Returns the validated value. Throws `bad-request` if it does not match the route's body schema. */
 export function checked<R extends Route>(route: R, value: unknown): Body<R> {
   const parsed = must(route.body, `a body of ${route.at}`)().safeParse(value);
   if (parsed.success) return parsed.data as Body<R>;
@@ -46,6 +56,7 @@ export function checkedItems<Item>(route: ListRoute<Item>, value: unknown): Item
     if (parsed.success) return parsed.data;
     const wrongAt = Array.isArray(part) ? part.findIndex((item) => !schema.safeParse([item]).success) : -1;
     if (wrongAt === -1) throw mismatch(route, parsed.error);
+    // Validate again from the start of the whole list, so that the error has the item's real index.
     const upToWrong = (value as unknown[]).slice(0, n * CHECKED_AT_ONCE + wrongAt + 1);
     throw mismatch(route, must(schema.safeParse(upToWrong).error, "the mistake of an item"));
   });

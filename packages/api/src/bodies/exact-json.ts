@@ -1,10 +1,14 @@
 /**
- * JSON with exact numbers. JSON.parse rounds integers beyond 2^53, so two rows with such ids would become one, and it reads 1e999 as
- * infinity. Here integers of 64 bits become `bigint`, and other numbers that would change keep their text.
+ * Parses and writes JSON without changing its numbers, for request bodies that contain row values. `JSON.parse` rounds
+ * integers beyond 2^53, so two rows with such ids would become one, and it reads 1e999 as infinity. Here, such an
+ * integer becomes a `bigint` if it fits into 64 bits, and any other number that would change keeps its text. The file
+ * also rejects JSON that would take too much memory to parse.
  */
 import { AppError, exactInteger, exactReal } from "@patina/base";
 
-/** A number that neither an integer of 64 bits nor a floating-point number holds. */
+/**
+ * A number that is kept as text, because neither a 64-bit integer nor a floating-point number represents it exactly.
+ */
 export class LongNumber {
   readonly text: string;
 
@@ -13,28 +17,31 @@ export class LongNumber {
   }
 }
 
-/** As in SQLite's JSON functions. Much deeper values would overflow the stack. */
+/** The deepest nesting allowed, as in SQLite's JSON functions. Much deeper values would overflow the stack. */
 export const JSON_DEPTH_MAX = 1000;
 
-/** Lists and objects of one text, and its numbers that need a mark. Each takes up to a hundred bytes, from two or three of text. */
+/**
+ * The most lists and objects in one text, and also the most marked numbers. Each can take a hundred bytes of memory for
+ * only two or three bytes of text.
+ */
 const PARTS_MAX = 500_000;
-/** An object with many names takes far more memory than as many in small objects. */
+/** The most keys in one object. They take far more memory than the same number of keys in many small objects. */
 const NAMES_MAX = 200_000;
 
 /**
- * Marks such a number as text while JSON.parse processes it. The mark is a lone surrogate, which cannot occur in UTF-8, and
- * which tables refuse.
+ * To get a number through `JSON.parse` unchanged, it is _marked_: replaced by a string with this prefix. The prefix is
+ * a lone surrogate, which cannot occur in UTF-8 and which tables reject, so no valid value begins with it.
  */
 const MARK = "\udbff";
 const MARKED = /^\udbff-?\d+(\.\d+)?(e[+-]?\d+)?$/i;
 const MARKED_IN_JSON = /"\\udbff(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?)"/gi;
 
-/** Other numbers are never rounded. */
+/** Matches the numbers that might be rounded: those with 16 or more digits, or with an exponent of three digits. */
 const LONG = /[\d.]{16}|\de[+-]?\d{3}/i;
-/** All but short integers, of which a text can have millions. */
+/** Matches all numbers except short integers, which are skipped because a text can have millions of them. */
 const NUMBERS = /-?(?:\d{1,15}[.eE]|\d{16})[\d.eE+-]*/g;
 
-/** The length of a list is judged on the text, before any of its items costs anything. */
+/** A limit on the length of lists. It is checked on the JSON text, before any memory is spent on the items. */
 export interface ListLimit {
   readonly itemsMax: number;
   /** Whether the limit holds for a list at this depth. The body itself has depth 1. */
@@ -51,7 +58,10 @@ export function parseExactly(text: string, lists?: ListLimit): unknown {
   return marked === undefined ? rounded : unmark(JSON.parse(marked), (it) => exactInteger(it) ?? new LongNumber(it));
 }
 
-/** Like `parseExactly`, for clients to whom 2 and 2.0 differ. Every plain number is an integer: all others keep their text. */
+/**
+ * Like `parseExactly`, for clients that distinguish 2 from 2.0. Only short integers become a `number`; all other
+ * numbers become a `LongNumber`.
+ */
 export function parseKeepingReals(text: string): unknown {
   if (text.length > JSON_DEPTH_MAX) assertShallow(text);
   const rounded: unknown = JSON.parse(text);
@@ -70,9 +80,12 @@ export function stringifyExactly(value: unknown): string {
 
 /** Throws `bad-request` for a text that would take too much memory to parse. */
 export function assertShallow(text: string, lists?: ListLimit, valuesMax = Infinity): void {
-  /** The names of the open object at each depth. */
+  /** The number of keys so far in the open object at each depth. */
   const names: number[] = [];
-  /** The items of the open list at each depth. An object has no limit here, and never gets above zero. */
+  /**
+   * The number of items so far in the open list at each depth. An object starts at -Infinity, so the limit never
+   * applies to it.
+   */
   const items: number[] = [];
   for (let at = 0, depth = 0, parts = 0, values = 1; at < text.length; at++) {
     const character = text[at];
@@ -99,7 +112,10 @@ function tooManyParts(what: string, limit = PARTS_MAX): AppError {
   return new AppError("bad-request", `the JSON has more than ${limit} ${what}`, { hint: "Send several requests." });
 }
 
-/** Returns undefined if there is nothing to mark. Only text between strings is searched. */
+/**
+ * Marks the numbers outside string literals for which `needsMark` is true, or returns undefined if there are none.
+ * `suspect` is a cheap test that skips stretches of text without such numbers.
+ */
 function markNumbers(text: string, suspect: RegExp, needsMark: (number: string) => boolean): string | undefined {
   const pieces: string[] = [];
   let from = 0;
@@ -123,7 +139,10 @@ function isRounded(text: string): boolean {
   return !isKept;
 }
 
-/** A whole number such as 1152921504606846976.0 fits, but would be printed with other digits. */
+/**
+ * Whether a number survives being read as a float and printed again. For example, 1152921504606846976.0 does not: a
+ * float holds it exactly, but it would be printed with other digits.
+ */
 function isKeptAsReal(text: string): boolean {
   const real = Number(text);
   return String(real) === text || (exactReal(text) !== undefined && exactInteger(text) === exactInteger(String(real)));

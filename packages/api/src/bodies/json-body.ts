@@ -1,4 +1,7 @@
-/** Reads a request's body as JSON. */
+/**
+ * Reads the body of an API request as JSON. Routes use this instead of Hono's own parser, because it keeps large
+ * numbers exact, limits the size of lists, and reports invalid input as `bad-request`.
+ */
 import { AppError } from "@patina/base";
 import type { Context } from "hono";
 import { type ListLimit, parseExactly } from "./exact-json.js";

@@ -1,4 +1,7 @@
-/** Splits a byte stream into numbered lines. Lines have a length limit, so a stream without line ends uses little memory. */
+/**
+ * Splits a byte stream, such as the NDJSON body of a bulk load, into numbered lines. Lines have a length limit, so even
+ * a stream without any line break uses little memory.
+ */
 import { AppError } from "@patina/base";
 
 export interface Line {
@@ -19,6 +22,8 @@ export async function* linesOf(
   lineBytesMax: number,
   onTooLong: (error: AppError) => void = fail,
 ): AsyncGenerator<readonly Line[], void, void> {
+  // `rest` is the unfinished line from earlier chunks. `isDropping` is true while the rest of an overlong line is
+  // skipped.
   let rest: Uint8Array = new Uint8Array(0);
   let number = 0;
   let isDropping = false;
@@ -39,7 +44,7 @@ export async function* linesOf(
     }
     if (lines.length > 0) yield lines;
     if (isDropping) continue;
-    // A copy, so that the large chunk can be freed.
+    // `concat` copies the bytes, so that the large chunk can be freed.
     rest = Buffer.concat([rest, chunk.subarray(start)]);
     if (rest.length <= lineBytesMax) continue;
     rest = new Uint8Array(0);

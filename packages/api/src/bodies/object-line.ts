@@ -1,4 +1,7 @@
-/** Parses one line of an object stream. */
+/**
+ * Parses one line of a bulk load, whose body has one JSON object per line, into the column values of a row. In the
+ * error messages, "it" is the line, whose number the caller adds.
+ */
 import { AppError, messageOf, type SqlValue } from "@patina/base";
 import { parse, type ParseError } from "jsonc-parser";
 import { parseExactly } from "./exact-json.js";
@@ -28,7 +31,7 @@ export function readObjectLine(bytes: Uint8Array): Record<string, SqlValue> | un
   });
 }
 
-/** The object's values as SQLite takes them. */
+/** Converts an object's JSON values to SQLite values. */
 export function toValues(object: object): Record<string, SqlValue> {
   return Object.fromEntries(Object.entries(object).map(([column, value]) => [column, toSqlValue(value)]));
 }

@@ -1,6 +1,7 @@
 /**
- * The lines that a load left out, each with its error. The report has a limited size for any input: only the first lines are listed, and
- * their texts are cut, since an error may quote a value or a column name of the line.
+ * Collects the invalid lines that a bulk load has skipped, each with its error, for the load's response. The report has
+ * a limited size for any input. Only the first lines are listed, and their messages are truncated, because an error may
+ * quote a value or a column name from the line.
  */
 import type { AppError } from "@patina/base";
 import type { Answer, Api } from "@patina/contract";
@@ -24,7 +25,7 @@ export class RejectedLines {
     this.#linesMax = linesMax;
   }
 
-  /** The error has its `line` in its details. */
+  /** Records a rejected line. The error must have the line's number in `details.line`. */
   add({ code, message, hint = "", details }: AppError): void {
     this.#count++;
     if (this.#lines.length >= this.#linesMax) return;
@@ -39,7 +40,10 @@ export class RejectedLines {
     });
   }
 
-  /** Errors of syntax are found before those of earlier lines that wait for their transaction. */
+  /**
+   * The lines need sorting, because a syntax error is found immediately, while earlier lines may still be waiting for
+   * their transaction.
+   */
   report(): Rejected {
     return { count: this.#count, lines: this.#lines.toSorted((a, b) => a.line - b.line) };
   }

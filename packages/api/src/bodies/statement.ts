@@ -1,5 +1,6 @@
 /**
- * Parses statements in the forms that Corrosion's clients send:
+ * Parses the SQL statements in the bodies of queries and transactions, and converts their JSON parameters to SQLite
+ * values. For compatibility, a statement can have any of the forms that Corrosion's clients send:
  *   `"SQL"` · `["SQL", [positional…]]` · `["SQL", {named}]` · `{"query": "SQL", "params": […], "named_params": {…}}`
  */
 import { AppError, quoted, type SqlValue, type Statement } from "@patina/base";
@@ -7,7 +8,7 @@ import { API, type Body } from "@patina/contract";
 import { checked, mismatch } from "./declared-body.js";
 import { type ListLimit, LongNumber, stringifyExactly } from "./exact-json.js";
 
-/** Twice as many as may touch a row. */
+/** The most statements in one transaction. This is twice the number of rows that a transaction may change. */
 const STATEMENTS_MAX = 100_000;
 
 export const STATEMENT_LIST: ListLimit = {
@@ -26,7 +27,7 @@ export function parseStatement(body: unknown, parametersMax: number): Statement 
 
 /** Throws `bad-request` unless the body is a list of at least one statement. */
 export function parseTransaction(body: unknown, parametersMax: number): Statement[] {
-  // One at a time: a check of the whole list would describe every mistake in it.
+  // The statements are validated one at a time, because validating the whole list would describe every mistake in it.
   const items = Array.isArray(body) && body.length > 0 ? (body as unknown[]) : checked(API.transact, body);
   assertFewStatements(items.length);
   return items.map((item, at) => ({ ...toStatement(statementAt(item, at), parametersMax), typed: true }));
@@ -60,7 +61,10 @@ function toStatement(item: Body<typeof API.query>, parametersMax: number): State
   return { sql, params: Object.fromEntries(named) as Record<string, SqlValue> };
 }
 
-/** A long number cannot be passed on as text here: a statement may compare it, and in SQL all text is greater than any number. */
+/**
+ * Like `toSqlValue`, but rejects a number that SQLite cannot hold instead of passing it as text. A statement may
+ * compare the parameter, and in SQLite any text is greater than any number.
+ */
 function toParameter(value: unknown): SqlValue {
   if (!(value instanceof LongNumber)) return toSqlValue(value);
   if (String(Number(value.text)) === value.text) return Number(value.text); // JavaScript writes 1e20 with all its zeros.
@@ -74,8 +78,8 @@ function toParameter(value: unknown): SqlValue {
 }
 
 /**
- * Converts JSON to SQLite values: true becomes 1, and objects and lists become JSON text. A number that SQLite cannot hold becomes
- * text too, for its column to keep or refuse.
+ * Converts a JSON value to a SQLite value. True becomes 1, a list of bytes becomes a blob, and objects and other lists
+ * become JSON text. A number that SQLite cannot hold becomes text too, which its column then accepts or rejects.
  */
 export function toSqlValue(value: unknown): SqlValue {
   if (value === null || value === undefined) return null;

@@ -1,4 +1,9 @@
-/** Tokens, revocations, and callers that lack a credential. */
+/**
+ * The API routes with which operators manage credentials. They create, list, extend and revoke API tokens, record the
+ * join tokens with which hosts enrol, and revoke certificates and hosts. One more route lists the callers that enforced
+ * access would reject. The daemon does the work behind the `…Port` interfaces; the routes format the responses, and
+ * record each change in the event log.
+ */
 import { AppError } from "@patina/base";
 import { API, type Body, type GivenAnswer } from "@patina/contract";
 import type { Hono } from "hono";
@@ -14,28 +19,33 @@ import { serve } from "../serve.js";
 export interface TokensPort {
   list(): readonly StoredToken[];
   check(token: StoredToken): CheckedToken;
-  /** Stores the hash of a new token, and returns its text unless the operator has made it. */
+  /**
+   * Stores the hash of a new token. Returns the token's text, unless the operator generated it and sent only the hash.
+   */
   create(
     wanted: Body<typeof API.createToken>,
     by: Caller,
   ): Promise<{ readonly stored: StoredToken; readonly token: string | undefined }>;
-  /** Returns the other tokens that ended with it; undefined if there is no token with this id. */
+  /**
+   * Revokes a token. Returns the other tokens that were revoked with it, or undefined if there is no token with this
+   * id.
+   */
   revoke(id: string, by: Caller, keepsIssued: boolean): Promise<readonly StoredToken[] | undefined>;
   /** Undefined if there is no token with this id. */
   extend(id: string, wanted: Body<typeof API.extendToken>): Promise<StoredToken | undefined>;
 }
 
-/** Times are in Unix ms. */
+/** A join token as operators see it. All times are in Unix milliseconds. */
 export interface ListedJoinToken {
   readonly id: string;
   readonly networks: readonly string[];
   readonly createdMs: number;
-  /** When it was recorded or last extended. */
+  /** When the token was recorded or last extended. */
   readonly fromMs: number;
   readonly endMs: number;
-  /** The certificate that has signed its extension. */
+  /** The id of the certificate that signed the token's extension, if it has one. */
   readonly signers: readonly string[];
-  /** Why signers refuse it, apart from its expiry. */
+  /** Why the token is invalid regardless of its expiry. `problem` also covers the expiry. */
   readonly defect: string | undefined;
   readonly problem: string | undefined;
 }
@@ -47,13 +57,13 @@ export interface JoinTokensPort {
   extend(id: string, wanted: Body<typeof API.extendToken>): Promise<ListedJoinToken | undefined>;
 }
 
-/** Tokens that outlast the revocation of their issuer. */
+/** The tokens that stay valid although the credential that created them is being revoked. */
 export type Kept = NonNullable<Body<typeof API.revoke>["keep"]>;
 
 export interface Revocation {
   readonly id: string;
   readonly by: string;
-  /** Unix ms. */
+  /** When the credential was revoked, in Unix milliseconds. */
   readonly atMs: number;
 }
 
@@ -61,8 +71,9 @@ export interface AccessPort {
   readonly tokens: TokensPort;
   readonly joinTokens: JoinTokensPort;
   readonly revocations: { list(): readonly Revocation[] };
-  /** Returns the tokens that ended with this credential. */
+  /** Revokes a credential of any kind, and returns the tokens that were revoked with it. */
   revoke(id: string, by: Caller, kept?: Kept): Promise<readonly StoredToken[]>;
+  /** The callers that were admitted under `api.access = "report"`, but that `enforce` would reject. */
   readonly unfit: Pick<UnfitCallers, "list" | "leftOut">;
 }
 

@@ -1,6 +1,8 @@
 /**
- * The routes of every agent: Corrosion's `/v1/transactions`, `/v1/queries` and `/v1/subscriptions` in its formats, and Patina's
- * own.
+ * Builds the Hono app that serves an agent's HTTP API. It installs the middleware for timing, access control and body
+ * limits, then the routes of the agent's tier, and then the routes that every agent has. The routes for SQL, health and
+ * checkpoints are defined here. `/v1/transactions`, `/v1/queries` and `/v1/subscriptions` use Corrosion's formats, for
+ * compatibility.
  */
 import { AppError, shortened, type WriteOutcome } from "@patina/base";
 import { API, type GivenAnswer, NDJSON, openApiDocument, type Tier } from "@patina/contract";
@@ -55,7 +57,7 @@ export interface AgentRoutes extends TierAccess {
   readonly rewrite: RewritePort;
   readonly salvage: SalvagePort;
   readonly access: AccessPort;
-  /** False while this copy may lack rows that its cluster has. */
+  /** Returns false while this agent's replica may lack rows that its cluster has. */
   readonly hasCaughtUp: () => boolean;
   /** Checks the callers. Without it, everybody may make every request. */
   readonly guard?: Guard;
@@ -82,7 +84,8 @@ export function agentRoutes(parts: AgentRoutes): Hono {
   const { events } = parts.agent;
   if (parts.onAnswered !== undefined) app.use(timeRoutes(parts.monotonicMs, parts.onAnswered));
   app.use(endBodyOfHead);
-  app.use(tellIfBehind(parts.hasCaughtUp)); // Before the guard, which may not know a token yet.
+  // This comes before the guard, because an agent that is behind may not have received the caller's token yet.
+  app.use(tellIfBehind(parts.hasCaughtUp));
   if (parts.guard !== undefined) app.use(guardRoutes(parts.guard, tier, parts));
   app.use(limitBodies(limits.bodyBytesMax, isObjectStream));
   if (parts.tierRoutes !== undefined) app.route("/", parts.tierRoutes);
@@ -102,7 +105,10 @@ export function agentRoutes(parts: AgentRoutes): Hono {
   return app;
 }
 
-/** Call it last. The document is made for its first reader, and kept as text, since anybody may ask for it. */
+/**
+ * Serves the OpenAPI document. Call this after all other routes are added. The document is built at the first request,
+ * and cached as text, because anybody may request it without a credential.
+ */
 function addDocumentRoute(app: Hono, tier: Tier): void {
   let text: string | undefined;
   serve(app, API.getDocument, (c) => {
@@ -122,7 +128,7 @@ function addSqlRoutes(app: Hono, { agent, monotonicMs }: AgentRoutes, limits: Ap
 
   serve(app, API.query, async (c) => {
     const began = monotonicMs();
-    // A router has taken such a query before it gets here.
+    // At a router, the tier's own route handles a query with `scope`, so such a query gets here only at a worker.
     if (c.req.query("scope") !== undefined)
       throw new AppError("bad-request", "a worker cannot query other regions", {
         hint: "Ask a router, or leave scope out.",
@@ -172,10 +178,11 @@ function streamLive(c: Context, { id, hash, lines }: LiveQuery): Response {
   c.header("content-type", NDJSON);
   c.header("corro-query-id", id);
   c.header("corro-query-hash", hash);
-  if (c.req.query("marks") === "true") c.header("patina-marks", "true"); // Earlier releases ignore the parameter.
+  // The header confirms that marks will be sent, because agents of earlier releases ignore the parameter.
+  if (c.req.query("marks") === "true") c.header("patina-marks", "true");
   return stream(c, async (out) => {
     out.onAbort(() => void lines.return());
-    if (c.req.raw.signal.aborted) await lines.return(); // The client left while the query first ran.
+    if (c.req.raw.signal.aborted) await lines.return(); // The client disconnected during the query's first run.
     for await (const line of lines) await out.write(line);
   });
 }
@@ -184,11 +191,12 @@ function addStateRoutes(app: Hono, { agent }: AgentRoutes): void {
   serve(app, API.getDigest, (c) => {
     return { cluster: agent.cluster, node: agent.nodeId, ...agent.digest(c.req.query("buckets")) };
   });
-  // The name tells a client which of its credentials to use.
+  // The cluster's name tells a client which of its credentials to use.
   serve(app, API.getLiveness, () => ({ status: "ok" as const, cluster: agent.cluster.name }));
   serve(app, API.getReadiness, (c) => {
     const readiness = agent.readiness();
-    // The reasons name addresses and data, so a health check without a credential gets only the result, and what TLS shows anyway.
+    // The reasons mention addresses and data. A caller without the read permission therefore gets only the result, and
+    // the certificate's expiry, which TLS reveals anyway.
     const { ready, certificate_ended: ended } = readiness;
     const shown = isReader(c) ? readiness : { ready, ...(ended === undefined ? {} : { certificate_ended: ended }) };
     if (!readiness.ready) c.status(503);

@@ -1,6 +1,8 @@
 /**
- * Tells the readers of rows that this agent has not caught up. It still answers them, as earlier releases do, unless they ask for a
- * refusal: a reader that knows other agents is better served there.
+ * Middleware for the time after a start, when an agent has not yet caught up with its cluster and may lack rows. The
+ * agent still serves requests, as earlier releases do, but adds the response header `patina-caught-up: false`. A client
+ * that can use other agents sends `patina-caught-up: required`, and its request is then rejected, so that it fails
+ * over.
  */
 import { AppError } from "@patina/base";
 import type { MiddlewareHandler } from "hono";

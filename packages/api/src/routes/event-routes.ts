@@ -1,4 +1,8 @@
-/** Lists the cluster's events, and takes those that a command reports. */
+/**
+ * The API routes of the cluster's event log, the record of who did what. One route lists the events, for `patina
+ * events`. With the other, a command reports an operation that spans many requests, such as an import, because only the
+ * command knows when the operation starts and ends.
+ */
 import { AppError, readTime } from "@patina/base";
 import { API, EVENTS_PAGE } from "@patina/contract";
 import type { Hono } from "hono";

@@ -1,4 +1,8 @@
-/** Changes the owner of rows in tables with an owner column. A `key` is a value, the values in key order, or an object by column. */
+/**
+ * The API routes that change which worker owns a row. In a table with an owner column, only the owner may write a row.
+ * A _handoff_ either gives the row to another worker (`to`), or claims it for this agent's worker. A row's `key` can be
+ * a single value, a list of values in key order, or an object by column name.
+ */
 import { type Handoff, type SqlValue, valueToJson } from "@patina/base";
 import { API, type Body, type GivenAnswer } from "@patina/contract";
 import type { Hono } from "hono";
@@ -41,6 +45,10 @@ function toKey(given: Asked["key"]): readonly SqlValue[] | Record<string, SqlVal
   return Object.fromEntries(Object.entries(given).map(([column, it]) => [column, toSqlValue(it)]));
 }
 
+/**
+ * Lists the rows that two workers have claimed (`doubtful`), and this agent's writes that lost to another owner
+ * (`fenced`).
+ */
 function reportOf(owners: OwnersPort): GivenAnswer<typeof API.listHandoffs> {
   const { doubtful, fenced } = owners.conflicts();
   return {

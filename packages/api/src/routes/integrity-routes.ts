@@ -1,4 +1,9 @@
-/** Damage in this agent's copy: changes that could not be applied, and buckets whose rows do not match their digest. */
+/**
+ * The API routes that find and repair damage in this agent's replica, for `patina quarantine` and `patina verify`. The
+ * _quarantine_ holds replicated changes that could not be applied. A _bucket_ is a part of a table with its own digest
+ * of row hashes. A _scrub_ finds the buckets whose rows do not match their digest, and a repair fetches such a bucket
+ * from a peer.
+ */
 import { AppError, hlcToMs } from "@patina/base";
 import { API, QUARANTINE_PAGE } from "@patina/contract";
 import type { Context, Hono } from "hono";

@@ -1,4 +1,8 @@
-/** Lists the cluster's members, evicts a dead one, and tells commands how to reach the rest of the fleet. */
+/**
+ * The API routes about a cluster's members and its place in the fleet. They list the members, evict a dead member, and
+ * tell commands which routers and object store this agent uses, so that a command can reach the whole fleet from one
+ * agent. The cluster keeps a _roster_ of its members (`enlisted`), and waits for each of them until it is evicted.
+ */
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
@@ -11,8 +15,10 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
   serve(app, API.listMembers, () => {
     const members = agent.members();
     const known = new Set([agent.nodeId, ...members.map(({ nodeId }) => nodeId)]);
-    // Gossip forgets a member after two days, and never hears of those from before a restore. The cluster still waits for them.
+    // These nodes are on the roster but unknown to gossip, which forgets a member after two days, and never learns of
+    // members from before a restore. The cluster still waits for them.
     const unheard = agent.enlisted().filter(({ nodeId }) => !known.has(nodeId));
+    // `eviction` returns undefined for a node that is no longer on the roster.
     const evicted = members
       .filter((it) => (it.state === "dead" || it.state === "left") && agent.eviction(it.nodeId) === undefined)
       .map(({ nodeId }) => nodeId);
@@ -40,7 +46,8 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     });
   });
 
-  // The cluster stops waiting for the member, for example to forget deletions. If it returns, it enlists again.
+  // After an eviction, the cluster stops waiting for the member, for example before it purges the records of deletions.
+  // If the member returns, it adds itself to the roster again.
   serve(app, API.evictMember, async (c) => {
     const node = c.req.param("node");
     const isUp = agent.members().some(({ nodeId, state }) => nodeId === node && state === "alive");

@@ -1,7 +1,9 @@
 /**
- * Reads and writes whole objects under `/v1/tables/:table/rows`. `GET` reads one by its key, `PUT` takes one object or a list,
- * and `DELETE` keys. Each request is one transaction, and an unchanged object creates no version. With `application/x-ndjson`
- * both take a stream of any length, in many transactions; `on_error=continue` leaves out its invalid lines and reports them.
+ * The API routes that read and write rows as JSON objects, without SQL, under `/v1/tables/:table/rows`. `GET` reads one
+ * object by its key, `PUT` takes one object or a list, and `DELETE` takes keys. Each request is one transaction, and an
+ * unchanged object creates no new version. With the content type `application/x-ndjson`, `PUT` and `DELETE` take a
+ * stream of any length (a _load_), which is written in many transactions. `on_error=continue` then skips invalid lines
+ * and reports them.
  */
 import { AppError, asAppError, type RowWrite, valueToJson } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
@@ -18,7 +20,10 @@ import type { AgentPort } from "../ports.js";
 import { problemResponse } from "../problem.js";
 import { serve } from "../serve.js";
 
-/** Rows are read by the exact name of their table. */
+/**
+ * Reading this table needs a special permission. An exact comparison is enough, because rows are read only by a table's
+ * exact name.
+ */
 const TOKENS_TABLE = "_patina_tokens";
 
 const NDJSON = new Set(["application/x-ndjson", "application/ndjson", "application/jsonl"]);
@@ -31,7 +36,7 @@ export function isObjectStream(c: Context): boolean {
 
 type Written = GivenAnswer<typeof API.putObjects>;
 
-/** The part of an agent that objects need. */
+/** The part of an agent that these routes need. */
 export type ObjectsPort = Pick<AgentPort, "object" | "write" | "origin">;
 
 export function addObjectRoutes(app: Hono, agent: ObjectsPort, limits: BulkLimits): void {
@@ -45,7 +50,10 @@ export function addObjectRoutes(app: Hono, agent: ObjectsPort, limits: BulkLimit
   serve(app, API.deleteObjects, (c) => write(c, true));
 }
 
-/** Schema and members are rows as well, but have routes of their own that check them. */
+/**
+ * Rejects writes to Patina's internal tables. The schema and the members are rows too, but have their own routes, which
+ * validate them.
+ */
 function refuseEngineTable(table: string): void {
   if (!table.toLowerCase().startsWith("_patina_")) return;
   throw new AppError("sql-not-allowed", `${table} belongs to the engine and cannot be written`, {
@@ -123,6 +131,7 @@ class Loads {
     refuseTagsOfMany(condition);
     const onError = onErrorOf(c);
     const { share } = leaseOf(c);
+    // A caller's first load may exceed the limit, so that one caller's loads cannot lock out all other callers.
     if (this.#running.length >= limits.loadsMax * (this.#running.includes(share) ? 1 : 2)) {
       throw new AppError("too-many", `${this.#running.length} loads are under way on this agent`, {
         hint: "Wait for one of them, or ask another agent.",
@@ -165,10 +174,10 @@ function report({ progress, rejected }: BulkLoad, onError: OnError): Omit<Writte
   };
 }
 
-/** The body's chunks. Throws `bad-request` when none arrives for `idleMs`, or the client disconnects. */
+/** Yields the body's chunks. Throws `load-cut-off` if none arrives for `idleMs`, or if the client disconnects. */
 async function* chunksOf(c: Context, idleMs: number): AsyncGenerator<Uint8Array, void, void> {
   const reader = c.req.raw.body?.getReader();
-  // The reader is released, not cancelled, since that would close the connection before the answer is sent.
+  // The reader is only released, because cancelling it would close the connection before the response is sent.
   try {
     for (;;) {
       const next = reader === undefined ? undefined : await within(reader.read(), idleMs);

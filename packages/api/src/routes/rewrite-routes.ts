@@ -1,4 +1,8 @@
-/** The agent's part of `patina region undo` and `patina salvage`. */
+/**
+ * The API routes behind `patina region undo` and `patina salvage`. A _rewrite_ sets a batch of rows back to an earlier
+ * state, but skips any row that has a newer write. A _salvage file_ holds the rows that an agent saved before a restore
+ * replaced its data; an operator can list, read and dismiss these files.
+ */
 import { type Answer, API, type Body, NDJSON } from "@patina/contract";
 import type { Context, Hono } from "hono";
 import { leaseOf } from "../access/middleware.js";
@@ -12,9 +16,9 @@ export type RewriteAnswer = Answer<typeof API.rewrite>;
 
 export interface SalvagePort {
   list(): Promise<readonly SalvageFile[]>;
-  /** Throws `salvage-unknown`. */
+  /** Streams a file's content. Throws `salvage-unknown`. */
   read(id: string): Promise<ReadableStream<Uint8Array>>;
-  /** Throws `salvage-unknown` and `store-failed`. */
+  /** Stops reporting a file, which stays on the disk. Throws `salvage-unknown` or `store-failed`. */
   dismiss(id: string): Promise<void>;
 }
 
@@ -24,6 +28,7 @@ export function addRewriteRoutes(app: Hono, rewrite: RewritePort, salvage: Salva
   serve(app, API.rewrite, async (c) => {
     const batch = await bodyOf(c, API.rewrite);
     const answer = await rewrite(batch);
+    // `left` lists the rows that were not rewritten.
     const rows = batch.rows.length - answer.left.length;
     if (rows > 0 && !isReported(c)) await events.count(leaseOf(c), { action: "undo", subject: batch.table }, rows);
     return answer;
@@ -39,7 +44,10 @@ export function addRewriteRoutes(app: Hono, rewrite: RewritePort, salvage: Salva
   });
 }
 
-/** Today's command reports its whole undo, replay or dismissal. That of an earlier release names no operation. */
+/**
+ * Whether the command reports its whole undo, replay or dismissal to the event log itself. Such a command sends an
+ * operation id. Commands of earlier releases send none, so the agent records the event for them.
+ */
 function isReported(c: Context): boolean {
   return new URLSearchParams(leaseOf(c).operation).has("id");
 }

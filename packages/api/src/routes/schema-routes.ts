@@ -1,4 +1,8 @@
-/** Reads, plans and applies the cluster's schema, and erases hidden tables and columns. */
+/**
+ * The API routes behind `patina schema`. They show the cluster's schema, and plan or apply a new one, which is written
+ * as a replicated row and so reaches every agent. Removing a table or column from the schema only hides it; a separate
+ * route erases the hidden data.
+ */
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
@@ -31,7 +35,7 @@ export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
   });
 }
 
-/** What is hidden comes first, since a long text is cut. */
+/** Summarises a schema change for the event log. Removals come first, because a long text is truncated. */
 export function changesIn({ adds, removes }: SchemaPlan): string {
   return [...removes.map((it) => `- ${it}`), ...adds.map((it) => `+ ${it}`)].join(", ");
 }

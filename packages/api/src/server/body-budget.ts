@@ -1,12 +1,16 @@
-/** Callers share a budget for the large bodies in memory. A body without room waits unread, so its bytes stay with the sender. */
+/**
+ * Limits the memory that large request bodies use at the same time, both per caller and in total. A request that does
+ * not fit into the budget waits before its body is read, so the bytes stay with the client. `share` is the key that
+ * identifies a caller: its credential, or else its address.
+ */
 import { AppError } from "@patina/base";
 
 export interface BodyBudgetLimits {
-  /** Smaller bodies need no room: the limit on connections bounds them. */
+  /** Bodies up to this size are not counted, because the limit on connections already bounds their total. */
   readonly freeBytes: number;
   readonly callerBytesMax: number;
   readonly totalBytesMax: number;
-  /** A body that has no room by then is refused with `too-many`. */
+  /** A request that has waited this long is rejected with `too-many`. */
   readonly waitMs: number;
 }
 
@@ -20,7 +24,7 @@ export const defaultBodyBudget: BodyBudgetLimits = {
 export class BodyBudget {
   readonly #limits: BodyBudgetLimits;
   readonly #byShare = new Map<string, number>();
-  /** The oldest first. Each takes its room if it can. */
+  /** One callback for each waiting request, oldest first. Each tries to reserve its request's bytes. */
   readonly #waiting = new Set<() => void>();
   #total = 0;
 
@@ -28,7 +32,7 @@ export class BodyBudget {
     this.#limits = limits;
   }
 
-  /** Runs `work` once there is room, and frees the room when it ends. */
+  /** Reserves `bytes`, waiting if necessary, runs `work`, and then releases the bytes. */
   async within<T>(share: string, bytes: number, work: () => Promise<T>): Promise<T> {
     if (bytes <= this.#limits.freeBytes) return work();
     if (!this.#take(share, bytes)) await this.#wait(share, bytes);

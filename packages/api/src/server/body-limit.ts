@@ -1,6 +1,8 @@
 /**
- * Refuses bodies above a limit. Nearly all requests declare their length, and Node enforces it, so the declared length
- * suffices. hono's own limit would first convert the body into a web stream, which takes longer than writing a small object.
+ * Middleware that rejects request bodies above a size limit, and makes large bodies wait for room in the shared memory
+ * budget (`BodyBudget`). Nearly all requests declare their length, which Node enforces, so checking that header is
+ * enough. Hono's own limit is used only for chunked bodies, because it first converts the body into a web stream, which
+ * takes longer than writing a small object.
  */
 import type { IncomingMessage } from "node:http";
 import { AppError } from "@patina/base";
@@ -10,10 +12,13 @@ import { leaseOf } from "../access/middleware.js";
 import { problemResponse } from "../problem.js";
 import { BodyBudget, type BodyBudgetLimits, defaultBodyBudget } from "./body-budget.js";
 
-/** A large body has to arrive in this time, since it holds a part of the budget. Then its connection is closed. */
+/** A large body must arrive within this time, or its connection is closed, because it occupies a part of the budget. */
 const ARRIVES_WITHIN_MS = 120_000;
 
-/** Requests with `isUnlimited` pass, because their route reads the body in pieces. Others get `body-too-large`. */
+/**
+ * Rejects a body above `bytesMax` with `body-too-large`. Requests for which `isUnlimited` is true are exempt, because
+ * their route reads the body in pieces.
+ */
 export function limitBodies(
   bytesMax: number,
   isUnlimited: (c: Context) => boolean,
@@ -31,7 +36,8 @@ export function limitBodies(
   return async (c, next) => {
     if (isUnlimited(c)) return next();
     if (c.req.header("transfer-encoding") !== undefined) {
-      // Until it has arrived, a body in chunks counts as the largest. Afterwards it counts as what it is.
+      // A chunked body has no declared length. It reserves the maximum while it is arriving, and its real size
+      // afterwards.
       const arrived = await inBudget(c, bytesMax, async () => {
         const refused = await limitChunked(c, async () => undefined);
         return refused ?? (await c.req.arrayBuffer()).byteLength;
@@ -47,7 +53,7 @@ export function limitBodies(
 
 async function inTime<T>(c: Context, work: () => Promise<T>): Promise<T> {
   const incoming = (c.env as { readonly incoming?: IncomingMessage } | undefined)?.incoming;
-  // The client may have left while it waited for room, and its body would then never end.
+  // The client may have disconnected while it waited for the budget, and reading its body would then never finish.
   if (incoming?.socket.destroyed === true) throw new AppError("bad-request", "the client closed the connection");
   const late = setTimeout(() => void (incoming?.complete === false && incoming.destroy()), ARRIVES_WITHIN_MS);
   try {

@@ -1,6 +1,7 @@
 /**
- * Answers the most frequent request without the framework, which would be most of the work. Unusual requests return undefined
- * here and go through the normal route.
+ * The fast path of the HTTP server. The most frequent request, the lookup of an app, is served from memory, so the web
+ * framework (Hono) would account for most of its cost. A _direct route_ therefore sees each simple GET first, and can
+ * respond without the framework. Anything unusual, including every error, falls back to the normal route.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { endingOnError } from "./port.js";
@@ -8,13 +9,19 @@ import { endingOnError } from "./port.js";
 export interface DirectAnswer {
   readonly status: number;
   readonly json: string;
-  /** The length of `json` in UTF-8. Cached answers know it, and computing it would take half the time of sending. */
+  /**
+   * The length of `json` in UTF-8. It is cached with the response, because computing it would take half as long as
+   * sending.
+   */
   readonly bytes: number;
-  /** Names and values in turn. */
+  /** Additional headers, as alternating names and values. */
   readonly headers?: readonly string[];
 }
 
-/** An answer that has to wait for something. It throws to leave the request to the normal route, or else calls `send` once. */
+/**
+ * A response that is not ready yet. The function either calls `send` once, or throws to leave the request to the normal
+ * route.
+ */
 type LaterAnswer = (send: (answer: DirectAnswer) => void) => void;
 
 /** Gets a GET's path and query as sent. Returns undefined or throws to leave the request to the normal route. */
@@ -24,7 +31,8 @@ type Listener = (request: IncomingMessage, response: ServerResponse) => void;
 type Framework = (request: IncomingMessage, response: ServerResponse) => Promise<void>;
 
 /**
- * Tries the direct route first, for callers that may read. Its answers equal the framework's, except for the order of headers.
+ * Returns a request listener that tries the direct route first, for callers that pass `isReader`. The responses equal
+ * the framework's, except for the order of headers.
  */
 export function inFront(
   direct: DirectRoute,
@@ -37,7 +45,10 @@ export function inFront(
   };
 }
 
-/** Headers and body are sent as one string, which needs the length in advance, and the same encoding. */
+/**
+ * Node sends the headers and the body as one string if it knows the length in advance, and both have the same encoding.
+ * A body that is all ASCII is therefore sent as latin1, like the headers.
+ */
 function send(response: ServerResponse, { status, json, bytes, headers = [] }: DirectAnswer): void {
   if (status === 304) return void response.writeHead(status, [...headers]).end();
   response.writeHead(status, ["Content-Type", "application/json", "Content-Length", String(bytes), ...headers]);

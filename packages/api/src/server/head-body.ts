@@ -1,6 +1,6 @@
 /**
- * Answers a HEAD like a GET without its body. The framework creates the body and never reads it, so an endless stream would
- * keep its subscriber forever; here it is cancelled.
+ * Middleware that cancels the response body of a HEAD request. Hono handles a HEAD by running the GET route, and then
+ * never reads the body. For an endless stream, such as a watch, the subscription would otherwise stay open for ever.
  */
 import type { MiddlewareHandler } from "hono";
 

@@ -1,13 +1,17 @@
-/** Node starts every pipelined request at once, and keeps all answers in memory until the client reads them. */
+/**
+ * Limits HTTP pipelining, in which a client sends many requests on one connection without waiting for the responses.
+ * Node starts all those requests at once, and keeps their responses in memory until the client reads them. Without a
+ * limit, a single client could therefore use up the agent's memory.
+ */
 import type { IncomingMessage, ServerResponse } from "node:http";
 
 type Listener = (request: IncomingMessage, response: ServerResponse) => Promise<void>;
 
-/** Closes a connection that has more than `max` unfinished answers. */
+/** Wraps a request listener, and closes any connection that has more than `max` unfinished responses. */
 export function limitPipelining(listener: Listener, max: number): Listener {
   const unfinished = new WeakMap<object, { count: number }>();
   return async (request, response) => {
-    // Only the first answer of a connection has the socket.
+    // Only the first response of a connection has the socket. A response without one is queued behind another.
     if (response.socket !== null) return listener(request, response);
     const { socket } = request;
     const queued = unfinished.get(socket) ?? { count: 0 };

@@ -1,6 +1,7 @@
 /**
- * Opens a TCP port or a Unix socket for any protocol. With a certificate it takes plaintext and TLS at the same address, so
- * that clients can change from one to the other in their own time.
+ * Opens a TCP port or a Unix socket for any of an agent's client protocols, such as HTTP or PostgreSQL. It handles what
+ * they have in common: TLS, limits on connections and unread data, and a graceful shutdown. With a certificate, the
+ * port accepts both plaintext and TLS, so that clients can migrate to TLS one by one.
  */
 import { once } from "node:events";
 import { chmodSync, lstatSync, mkdirSync, rmSync } from "node:fs";
@@ -13,19 +14,22 @@ import { UnreadBytes } from "./unread-bytes.js";
 
 export type ListenAt = { readonly host: string; readonly port: number } | { readonly path: string };
 
-/** PEM texts. `ca` are the authorities whose client certificates are asked for. */
+/** The server's certificate and key, and the CAs whose client certificates it requests, all as PEM. */
 export type Certificate = Pick<SecureContextOptions, "cert" | "key" | "ca">;
 
 export interface Protocol {
-  /** `startTls` is given where a plaintext connection can change to TLS. It then arrives here again. */
+  /**
+   * Handles a new connection. `startTls` is given if a plaintext connection can switch to TLS; calling it makes the
+   * encrypted connection arrive here again.
+   */
   readonly onConnection: (socket: Socket, startTls?: () => void) => void;
   /** Without this, the port has no TLS. */
   readonly tls?: ProtocolTls;
-  /** Further connections are closed at once, unless callers share them. */
+  /** The most open connections. Further ones are closed immediately, unless `PortOptions.isShared` is set. */
   readonly connectionsMax?: number;
-  /** How long connections may continue after the stop. Then they are cut. */
+  /** How long connections may continue after the port is closed, before they are destroyed. */
   readonly lastAnswersMs: number;
-  /** Called at the stop, and if the port cannot be opened. */
+  /** Is called when the port is closed, and also if it cannot be opened. */
   readonly close?: () => void;
 }
 
@@ -39,9 +43,12 @@ interface ProtocolTls {
 
 export interface PortOptions {
   readonly certificate?: Certificate | undefined;
-  /** A guard admits the requests of this port, so its callers share the connections; see `Places`. */
+  /**
+   * Whether the limit on connections is shared fairly among callers; see `ConnectionSlots`. This requires that the
+   * access guard checks the port's requests.
+   */
   readonly isShared?: boolean;
-  /** A connection could not be accepted. The port stays open. */
+  /** Is called if a connection cannot be accepted. The port stays open. */
   readonly onError?: (error: Error) => void;
 }
 
@@ -54,11 +61,11 @@ export interface Port {
   close(): Promise<void>;
 }
 
-/** The probes detect clients that vanished without closing a silent stream, such as a watch. */
+/** TCP keep-alive detects clients that have vanished without closing an idle stream, such as a watch. */
 const TCP = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 } as const;
 /** The first byte of a TLS connection. No plaintext protocol of Patina begins with it. */
 const HANDSHAKE = 22;
-/** The agent's user and group. */
+/** Only the agent's user and group may connect to a Unix socket. */
 const SOCKET_MODE = 0o660;
 
 /** Rejects with Node's error when the address cannot be used. */
@@ -103,12 +110,15 @@ export async function openPort(
   return { port, renew: (renewed) => tls?.renew(renewed), close };
 }
 
-/** An exception in a socket's callback would end the process. */
+/**
+ * Runs `work`, and destroys the connection if it throws. An uncaught exception in a socket's callback would crash the
+ * process.
+ */
 export function endingOnError(connection: { destroy(): unknown }, work: () => void): void {
   try {
     work();
   } catch {
-    connection.destroy(); // The client sees the failure, and no other client does.
+    connection.destroy(); // Only this client is affected by the failure.
   }
 }
 
@@ -126,7 +136,7 @@ class OptionalTls {
       ALPNProtocols: [...tls.names],
       handshakeTimeout: tls.silentMs,
       requestCert: tls.asksForCertificate === true,
-      rejectUnauthorized: false, // The guard judges certificates, and explains its refusals.
+      rejectUnauthorized: false, // The access guard verifies certificates instead, and can explain a rejection.
     });
     this.#server.on("secureConnection", (socket) => onConnection(socket.on("error", () => socket.destroy())));
     this.#server.on("tlsClientError", (_error, socket) => socket.destroy());
@@ -156,7 +166,10 @@ async function bind(server: Server, at: ListenAt): Promise<void> {
   if ("path" in at) chmodSync(at.path, SOCKET_MODE);
 }
 
-/** A killed agent leaves its socket behind. Anything else at that path stays. */
+/**
+ * Removes the socket file that a killed agent has left behind. A socket that is in use, or any other file, is left
+ * alone.
+ */
 async function clearPath(path: string): Promise<void> {
   mkdirSync(dirname(path), { recursive: true });
   if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() === true && !(await isAnswered(path))) rmSync(path);

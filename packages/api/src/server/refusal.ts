@@ -1,10 +1,17 @@
-/** Answers requests that never reach a route in the way that routes do, since the client sees only this. */
+/**
+ * Writes error responses directly to a socket, for requests that never reach a route, such as a rejected WebSocket
+ * upgrade or a request with oversized headers. These responses have the same JSON format as the errors of routes,
+ * because they are the only explanation that the client gets.
+ */
 import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
 import { problemResponse } from "../problem.js";
 
-/** How long a refused client may go on sending. A connection that is closed with unread bytes is reset, and the answer is lost. */
+/**
+ * How long a rejected client may keep sending. Closing a connection that has unread bytes would reset it, and the
+ * client would lose the response.
+ */
 const LINGER_MS = 1000;
 const TIMED_OUT = "ERR_HTTP_REQUEST_TIMEOUT";
 
@@ -22,14 +29,18 @@ export async function refuse(thrown: unknown, stream: Socket): Promise<void> {
   setTimeout(() => stream.destroy(), LINGER_MS).unref();
 }
 
-/** For the errors of Node's HTTP parser, which reports each further piece of a refused request again. */
+/**
+ * Handles an error of Node's HTTP parser. The parser reports each further piece of a rejected request again, so those
+ * are ignored.
+ */
 export function refuseUnreadable({ code = "" }: NodeJS.ErrnoException, stream: Socket, headerBytesMax: number): void {
   if (refused.has(stream)) return;
   if (stream.writable && code === "HPE_HEADER_OVERFLOW") {
     const message = `the path and the headers have more than ${headerBytesMax} bytes`;
     return void refuse(new AppError("headers-too-large", message, { hint: "Send long values in the body." }), stream);
   }
-  // An answer may be under way on a connection that has been written to.
+  // If anything has been written to the connection, another response may be in progress, and a status line would
+  // corrupt it.
   if (stream.writable && stream.bytesWritten === 0 && (code.startsWith("HPE_") || code === TIMED_OUT)) {
     const status = code === TIMED_OUT ? 408 : 400;
     stream.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n\r\n`);

@@ -1,15 +1,24 @@
-/** Limits of a listener, which apply before a request reaches a route. */
+/**
+ * The limits of an agent's HTTP listener, with their defaults. They apply before a request reaches a route, and keep
+ * clients from using up the agent's connections or memory.
+ */
 
 export interface ServerLimits {
-  /** Of a port whose protocol names no other limit: room for the links of all workers at a router, and for thousands of watches. */
+  /**
+   * The most open connections of a port, unless its protocol sets another limit. The default lets all workers connect
+   * to one router, with room for thousands of watches.
+   */
   readonly connectionsMax: number;
-  /** Open WebSockets of one path, over HTTP and HTTPS together. A caller that has its share of them gets `too-many`. */
+  /**
+   * The most open WebSockets for one path, over HTTP and HTTPS together. At the limit, a caller that already has its
+   * fair share gets `too-many`.
+   */
   readonly socketsMax: number;
-  /** A request's path and headers. Larger ones are refused with `headers-too-large`. */
+  /** The largest size of a request's path and headers. Larger requests are rejected with `headers-too-large`. */
   readonly headerBytesMax: number;
-  /** How long a pipelined upgrade waits for the answers before it. Then its connection is closed. */
+  /** How long a pipelined WebSocket upgrade waits for the earlier responses, before its connection is closed. */
   readonly upgradeWaitMs: number;
-  /** Unfinished answers of one connection. A client that pipelines more is disconnected. */
+  /** The most unfinished responses on one connection. A client that pipelines more requests is disconnected. */
   readonly pipelinedMax: number;
 }
 

@@ -1,4 +1,8 @@
-/** Serves a hono app over HTTP, with WebSockets and an optional handler that answers hot requests before hono sees them. */
+/**
+ * Builds the HTTP server for a Hono app, such as an agent's API. It adds timeouts and limits, WebSockets, and an
+ * optional fast path that serves frequent lookups before Hono sees them. The server does not listen itself: `openPort`
+ * accepts the connections, handles TLS, and passes them in.
+ */
 import { createServer, type IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
@@ -16,14 +20,17 @@ import { type AdmitSocket, type SocketHandler, serveSockets } from "./sockets.js
 
 /** How long a client may take to send a request: an import can be many gigabytes. */
 const REQUEST_MS_MAX = 3_600_000;
-/** Longer than a load balancer keeps an idle connection (60 s), since it may send a request at the moment of the close. */
+/**
+ * How long an idle connection is kept. This is longer than a load balancer's 60 s, because the balancer might otherwise
+ * send a request just as the server closes the connection.
+ */
 const IDLE_MS_MAX = 65_000;
 /** How long running requests and event streams may continue after the stop. */
 const LAST_ANSWERS_MS = 500;
 /** How long a client may be silent after it has connected. */
 const FIRST_BYTE_MS = 60_000;
 
-/** Handlers for what hono does not serve, and what the server needs for access. */
+/** The handlers that bypass Hono, and the settings with which their requests are authorised. */
 export interface ExtraHandlers extends TierAccess {
   /** Handlers of WebSockets, by path. */
   readonly sockets?: ReadonlyMap<string, SocketHandler>;
@@ -35,14 +42,17 @@ export interface ExtraHandlers extends TierAccess {
   readonly limits?: Partial<ServerLimits>;
 }
 
-/** For programs other than agents, which use `Daemon.listen`. Rejects with Node's error when the address cannot be used. */
+/**
+ * Serves an app at an address, for programs other than agents. Agents use `Daemon.listen` instead. Rejects with Node's
+ * error if the address cannot be used.
+ */
 export async function serveApi(app: Hono, at: ListenAt, extra: ExtraHandlers & PortOptions = {}): Promise<Port> {
   return openPort(at, httpProtocol(app, extra), extra);
 }
 
 export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
   const { sockets = new Map<string, SocketHandler>(), direct = () => undefined, guard, anonymous } = extra;
-  // Not an async function: an answer that is ready at once is sent without another turn of the event loop.
+  // This function is deliberately not async, so that a response which is ready at once is sent without further delay.
   const answer: Parameters<typeof getRequestListener>[0] =
     anonymous === undefined ? app.fetch : (request, env) => app.fetch(request, { ...env, anonymous });
   const framework = getRequestListener(answer, { hostname: "localhost" });
@@ -59,7 +69,7 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
   );
   server.on("clientError", (error: Error, stream: Socket) => refuseUnreadable(error, stream, headerBytesMax));
   const closeSockets = serveSockets(server, sockets, admit, limits);
-  server.emit("listening"); // Only then does it look for stalled requests.
+  server.emit("listening"); // Node starts to time out stalled requests only after this event.
   return {
     onConnection: (socket) => void server.emit("connection", socket),
     tls: { names: ["http/1.1"], asksForCertificate: true, silentMs: FIRST_BYTE_MS },

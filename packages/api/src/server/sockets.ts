@@ -1,4 +1,8 @@
-/** WebSockets on the API's port: one handler per path, with limits on incoming messages. */
+/**
+ * Serves WebSockets on the API's port, for clients that watch apps and for agents that subscribe to each other. Each
+ * path has one handler, and its own limits on the number of sockets and on the size of incoming messages. The caller's
+ * permission is checked before the connection is upgraded.
+ */
 import { type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
@@ -24,7 +28,11 @@ export interface ApiSocket {
   onClose(listener: () => void): void;
 }
 
-/** `caller` is undefined without a guard, and `share` names it where callers share a budget. A socket needs the right `read`, unless `need` says otherwise. */
+/**
+ * Handles a newly opened socket. `caller` is undefined if the API has no access guard, and `share` is the key under
+ * which the caller's use of shared limits is counted. A socket needs the `read` permission, unless `need` says
+ * otherwise.
+ */
 export type SocketHandler = ((socket: ApiSocket, caller: Caller | undefined, share: string) => void) & {
   readonly messageBytesMax?: number;
   readonly need?: Need;
@@ -33,7 +41,7 @@ export type SocketHandler = ((socket: ApiSocket, caller: Caller | undefined, sha
 /** Rejects with the reason if the caller may not open the socket. */
 export type AdmitSocket = (request: IncomingMessage, path: string, need: Need) => Promise<Lease | undefined>;
 
-/** By default: a request names an app and little more. */
+/** The default limit on an incoming message. It is small, because a request names an app and little more. */
 const MESSAGE_BYTES_MAX = 4096;
 const LOOK_EVERY_MS = 10;
 
@@ -46,7 +54,7 @@ export function serveSockets(
 ): () => void {
   // Without a listener Node ignores upgrade offers, and answers such requests normally.
   if (handlers.size === 0) return () => undefined;
-  // Each path has the limits for itself, so that the links of workers leave room for watches.
+  // Each path has its own limit, so that the connections of workers cannot crowd out clients' watches.
   const servers = new Map(
     [...handlers].map(([path, { messageBytesMax: maxPayload = MESSAGE_BYTES_MAX }]) => [
       path,
@@ -77,7 +85,10 @@ export function serveSockets(
   };
 }
 
-/** False if the path is full, and this caller has its share. */
+/**
+ * Claims a slot for a new socket, if necessary by closing one of the caller with the most. Returns false if all slots
+ * are taken and this caller already has its fair share.
+ */
 function takePlace(places: Places<Socket>, stream: Socket, share: string): boolean {
   if (stream.destroyed) return false;
   stream.once("close", () => places.close(stream));
@@ -98,8 +109,8 @@ function isOfWebSocket({ headers }: IncomingMessage): boolean {
 }
 
 /**
- * Ignores the offered upgrade, as a server may (RFC 9110, 7.8), because some clients offer `h2c` with every request. Node reads
- * no body after such an offer.
+ * Serves a request normally and ignores the upgrade that it offers, as a server may (RFC 9110, 7.8). Some clients offer
+ * `h2c` with every request. Node reads no body after such an offer, so a request with a body is rejected.
  */
 function answerWithoutUpgrade(server: Server, request: IncomingMessage, stream: Socket): void {
   const hasBody =
@@ -117,7 +128,7 @@ function answerWithoutUpgrade(server: Server, request: IncomingMessage, stream: 
 }
 
 function apiSocketOf(socket: WebSocket, stream: Socket): ApiSocket {
-  socket.on("error", () => socket.terminate()); // A too large or invalid message; `close` follows.
+  socket.on("error", () => socket.terminate()); // A message was invalid or too large. `close` follows.
   return {
     get waitingBytes() {
       return socket.bufferedAmount;

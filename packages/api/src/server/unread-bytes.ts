@@ -1,23 +1,29 @@
 /**
- * Limits what the clients of one port leave unread. Each route holds at most one answer for a client, but the answers about a large app
- * have megabytes, and clients that stall at different moments hold different ones.
+ * Limits the memory of responses that the clients of one port have stopped reading, by closing stalled connections.
+ * Each route buffers at most one response per client, but that is not enough: a response about a large app has
+ * megabytes, and clients that stall at different moments each keep a different version in memory.
  */
 import type { Socket } from "node:net";
 
 const defaultUnreadLimits = {
-  /** Beyond so many bytes, clients that have read nothing for `patienceMs` are closed, those that stalled first before the others. */
+  /**
+   * If stalled clients hold more than this in total, those that have read nothing for `patienceMs` are closed, longest
+   * stalled first.
+   */
   bytesMax: 64 << 20,
   patienceMs: 5000,
-  /** Beyond so many there is no patience. */
+  /** Above this total, stalled clients are closed without waiting for `patienceMs`. */
   hardBytesMax: 256 << 20,
   lookEveryMs: 500,
 };
 
-/** A connection with less holds no large answer, and closing it would gain nothing. */
+/** A connection with fewer unread bytes is ignored, because closing it would free little memory. */
 const BYTES_MIN = 128 << 10;
 
 interface Backlog {
-  /** The bytes that had left when it was first seen. */
+  /**
+   * The bytes that the socket had sent at `sinceMs`. The client is stalled for as long as this number does not change.
+   */
   readonly sent: number;
   readonly sinceMs: number;
 }
@@ -25,9 +31,11 @@ interface Backlog {
 export class UnreadBytes {
   readonly #limits: typeof defaultUnreadLimits;
   readonly #sockets = new Set<Socket>();
-  /** The oldest first. */
+  /** The connections with many unread bytes, longest stalled first. */
   readonly #backlogs = new Map<Socket, Backlog>();
-  /** Counted in looks, so that a pause of this process is no client's fault. */
+  /**
+   * A clock that advances by one interval per check, so that a pause of this process does not count against clients.
+   */
   #lookedMs = 0;
   #timer: NodeJS.Timeout | undefined;
 

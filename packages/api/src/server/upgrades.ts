@@ -1,6 +1,7 @@
 /**
- * Hands over connections whose client asks for an upgrade. Node reports such a request at once, even while answers to earlier,
- * pipelined requests still use the connection, and no longer tracks the connection afterwards.
+ * Takes over the HTTP connections whose client requests an upgrade, usually to a WebSocket, and works around two
+ * behaviours of Node. Node reports an upgrade immediately, even while responses to earlier, pipelined requests are
+ * still being sent on that connection. It also stops tracking the connection, and would not close it at shutdown.
  */
 import { once } from "node:events";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
@@ -9,8 +10,8 @@ import type { Socket } from "node:net";
 type OnUpgrade = (request: IncomingMessage, stream: Socket, head: Buffer) => Promise<void>;
 
 /**
- * Calls `onUpgrade` when the earlier answers are sent. If they take longer than `waitMs`, or `onUpgrade` fails, only that
- * connection ends. The returned function ends all of these connections.
+ * Calls `onUpgrade` once a connection's earlier responses have been sent. If they take longer than `waitMs`, or
+ * `onUpgrade` fails, only that connection is closed. The returned function closes all connections that were taken over.
  */
 export function takeUpgrades(server: Server, waitMs: number, onUpgrade: OnUpgrade): () => void {
   const lastAnswers = new WeakMap<Socket, ServerResponse>();

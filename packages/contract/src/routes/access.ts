@@ -1,4 +1,8 @@
-/** Routes for credentials: tokens, revocations, callers without one, and the certificates of hosts. */
+/**
+ * Declares the API routes for credentials. Operators use them to manage tokens and revocations, and to list the callers
+ * that enforced access would reject. Hosts use them to enrol and to renew their certificates at a _signer_, a worker
+ * that issues certificates. `route.ts` explains the fields of a declaration.
+ */
 import { APP_PATTERN, isNodeId } from "@patina/base";
 import { CREDENTIAL_ID, isNetwork } from "@patina/security";
 import { z } from "zod";
@@ -11,9 +15,9 @@ import { NEWER, row, strings, time } from "../shapes/values.js";
 const YEAR_SECONDS = 366 * 86_400;
 const PATTERNS_MAX = 32;
 const NETWORKS_MAX = 32;
-/** Tokens that one revocation keeps. */
+/** The most tokens that can be kept valid when their issuer is revoked. */
 const KEPT_MAX = 1000;
-/** The last moment that a `Date` can show. */
+/** The latest time that a `Date` can represent. */
 const TIME_MS_MAX = 8.64e15;
 
 const tokenId = () => z.string().regex(/^[0-9a-f]{16}$/);
@@ -23,7 +27,10 @@ const seconds = () =>
     .positive()
     .max(10 * YEAR_SECONDS);
 const signatureFields = () => ({ certificate: z.base64().max(4096), signature: z.base64().max(200) });
-/** Half of the range leaves room for the seconds that are added. */
+/**
+ * A time in Unix milliseconds. It is limited to half of the range, so that adding a token's lifetime still gives a
+ * valid date.
+ */
 const unixMs = () =>
   z
     .int()

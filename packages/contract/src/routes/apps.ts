@@ -1,4 +1,8 @@
-/** Routes that say where apps run, now and earlier. */
+/**
+ * Declares the API routes for service discovery, which say where an app runs now or ran earlier. A _machine_ is one
+ * instance of an app, an _endpoint_ is the address of a machine that may receive traffic, and a _placement_ lists an
+ * app's regions with their machines. `route.ts` explains the fields of a declaration.
+ */
 import { z } from "zod";
 import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.js";
 import { declare } from "../route.js";
@@ -14,6 +18,7 @@ import {
 } from "../shapes/placement.js";
 import { missingRegion, placementClass, row, strings, time } from "../shapes/values.js";
 
+/** The default (`usual`) and the largest number of machines in one page. */
 export const INSTANCES_PAGE = { usual: 100, max: 10_000 } as const;
 export const APPS_PAGE_MAX = 1000;
 export const HISTORY_PAGE = { usual: 500, max: 10_000 } as const;
@@ -90,6 +95,7 @@ export const appRoutes = declare({
         region: z.string(),
         passing: z.int(),
         counted,
+        // The region's capacity slots, which are the units of its weight in the caller's traffic.
         seats: z.int(),
         share,
         why: z.string(),

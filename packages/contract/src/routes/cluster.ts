@@ -1,4 +1,8 @@
-/** Routes of every agent about its health, its cluster's members, and damage in its copy. */
+/**
+ * Declares the API routes with which every agent reports its health and its cluster's members, and repairs its replica.
+ * The _quarantine_ holds replicated changes that could not be applied. A _digest_ is a fingerprint of rows, and a
+ * _bucket_ is a part of a table with its own digest. `route.ts` explains the fields of a declaration.
+ */
 import { z } from "zod";
 import { AFTER, text, whole } from "../parameters.js";
 import { declare } from "../route.js";

@@ -1,4 +1,8 @@
-/** Routes of every agent that read and write rows: SQL, live queries, objects, owners and the schema. */
+/**
+ * Declares the API routes with which clients read and write rows at any agent: SQL transactions and queries,
+ * subscriptions to a query's changes, and rows as JSON objects. It also has the routes that change a row's owner (a
+ * _handoff_) and the cluster's schema. `route.ts` explains the fields of a declaration.
+ */
 import { z } from "zod";
 import { flag, oneOf, text, whole } from "../parameters.js";
 import { declare, NDJSON } from "../route.js";
@@ -37,7 +41,7 @@ const rejectedLine = named("RejectedLine", () =>
 const WRITING_OBJECTS = {
   right: "write",
   checksApps: true,
-  // A repeated write would undo another writer's change in between.
+  // A retry could overwrite a change that another client has made in the meantime.
   isRepeatable: false,
   query: {
     on_error: oneOf(
@@ -189,6 +193,7 @@ export const dataRoutes = declare({
     answer: named("OwnerConflicts", () =>
       z.object({
         worker: z.string(),
+        // `doubtful` rows were claimed by two workers. `fenced` writes of this agent lost to another owner.
         counts: z.object({ doubtful: z.int(), fenced: z.int() }),
         doubtful: z.array(z.object({ ...ownedRow(), epoch: z.int(), other: z.string().nullable() })),
         fenced: z.array(z.object({ ...ownedRow(), epoch: z.int(), version: z.int() })),

@@ -1,4 +1,8 @@
-/** The record of who did what in a cluster. */
+/**
+ * Declares the API routes of a cluster's event log, the record of who did what that `patina events` shows. Agents
+ * record most events themselves, and commands report the operations that no single agent sees in full. `route.ts`
+ * explains the fields of a declaration.
+ */
 import { z } from "zod";
 import { text, whole } from "../parameters.js";
 import { declare } from "../route.js";
@@ -7,10 +11,16 @@ import { event } from "../shapes/event.js";
 
 export const EVENTS_PAGE = { usual: 100, max: 2000 } as const;
 
-/** Gives any request a reason, and makes the requests of one operation one event: `id=…&reason=…&user=…`, encoded like a query. */
+/**
+ * A header with which any request can state its reason, and which groups the requests of one operation into one event.
+ * Its value is encoded like a query string: `id=…&reason=…&user=…`.
+ */
 export const OPERATION_HEADER = "patina-operation";
 
-/** A command carries these out over many requests, or without an agent, so only the command knows when they end. */
+/**
+ * The actions that commands report. They take many requests, or involve no agent, so only the command knows when they
+ * end.
+ */
 const REPORTED = [
   "undo",
   "replay",

@@ -1,4 +1,8 @@
-/** Routes that tell which apps are hurt, and how a single worker is. */
+/**
+ * Declares the API routes that report the health of apps and of individual workers, for commands and the dashboard. In
+ * released names, `hurt` means unhealthy (down or degraded), and an `emptied` app has recently lost its last endpoint.
+ * `route.ts` explains the fields of a declaration.
+ */
 import { HOST_STATES, type HostState } from "@patina/endpoints";
 import { APP_STATES } from "@patina/health";
 import { z } from "zod";
@@ -8,7 +12,7 @@ import { named } from "../schema.js";
 import { emptiedApp, hurtApps, severity } from "../shapes/health.js";
 import { strings } from "../shapes/values.js";
 
-/** A region names so many of its hurt apps. Beyond that, counts say "at least". */
+/** The most unhealthy apps that a region lists. Beyond this, counts are shown as "at least". */
 export const HURT_APPS_MAX = 20_000;
 export const EMPTIED_APPS_MAX = 20_000;
 export const HEALTH_PAGE_MAX = 1000;

@@ -1,4 +1,8 @@
-/** Routes of the web page. Routers serve it, or the workers of a standalone fleet, and each region reports its own health. Durations are ages, so that the browser's clock does not matter. */
+/**
+ * Declares the API routes behind the dashboard. Routers serve the dashboard, or the workers if the fleet has no
+ * routers, and they ask each region for a report of its own health. Times are sent as ages, so that a wrong clock in
+ * the browser does not matter. `route.ts` explains the fields of a declaration.
+ */
 import { z } from "zod";
 import { flag, text } from "../parameters.js";
 import { declare } from "../route.js";
@@ -7,6 +11,7 @@ import { event } from "../shapes/event.js";
 import { hurtApps, severity, waitingMs } from "../shapes/health.js";
 import { counts, indexGrade, location, NEWER, strings } from "../shapes/values.js";
 
+/** The state of a worker, which the dashboard shows as one tile. */
 const tileState = named("TileState", () =>
   z
     .enum(["alive", "suspect", "behind", "differs", "stopped", "dead"])

@@ -1,4 +1,9 @@
-/** Routes of every agent for checkpoints, restores, undo and salvage. */
+/**
+ * Declares the API routes for backup and recovery, which every agent serves. A _checkpoint_ is a backup in the object
+ * store: either a full _base_ or an incremental _delta_. Each restore starts a new _generation_ of the cluster. In
+ * released names, a `drill` is a test restore, and a `salvage` file holds the rows that an agent saved before a restore
+ * replaced its data. `route.ts` explains the fields of a declaration.
+ */
 import { z } from "zod";
 import { flag } from "../parameters.js";
 import { declare, NDJSON } from "../route.js";
@@ -6,7 +11,7 @@ import { lazy, named } from "../schema.js";
 import { waitingMs } from "../shapes/health.js";
 import { counts, stamp, strings } from "../shapes/values.js";
 
-/** One transaction, short enough for the thread that also answers requests. */
+/** The most rows in one rewrite. They form one transaction, which must not block the agent's main thread for long. */
 export const REWRITE_ROWS_MAX = 250;
 
 const level = named("CheckpointLevel", () =>

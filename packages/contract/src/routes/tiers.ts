@@ -1,4 +1,9 @@
-/** Routes between the tiers, and those that show and steer them: borders publish, and routers keep the index. */
+/**
+ * Declares the API routes that connect the regions with the global tier, and those with which operators inspect and
+ * control that connection. Each region's publisher ("border" in the paths) sends its apps and heartbeats to the
+ * routers, which keep an index of the regions of each app. A route's `right` is the permission that it requires, and
+ * `guestsAt` names the tier at which agents of other clusters may also call it.
+ */
 import { INDEX_PARTS_MAX } from "@patina/base";
 import { FEATURES, REGION_NAME, SWITCHES_MAX } from "@patina/placement";
 import { z } from "zod";
@@ -17,10 +22,11 @@ import {
   strings,
 } from "../shapes/values.js";
 
-/** Rows in one message of a border. */
+/** The most rows that a publisher may send in one request. */
 export const PUBLISHED_ROWS_MAX = 1000;
-/** Agents of a region that routers ask. */
+/** The most agent URLs in a heartbeat. Routers send their requests for the region to these agents. */
 const APIS_MAX = 64;
+/** The most wrong index rows ("doubts" in the API) that a router may report in one request. */
 const DOUBTS_MAX = 1000;
 const TEXT_MAX = 1024;
 
@@ -32,6 +38,7 @@ const FROM_BORDERS = {
   hint: "Regional agents send this request: do they run the same release as this router?",
 } as const;
 
+/** A timestamp in a request. It is a decimal string, because a JSON number cannot hold it exactly. */
 export const sentStamp = lazy(() => z.string().regex(/^\d{1,18}$/));
 
 const switchFields = () => {
@@ -57,6 +64,7 @@ const indexPage = named("IndexPage", () =>
   }),
 );
 
+/** For an audit, a region's index rows are divided into parts by a hash of the app's name. */
 const OF_PARTS = {
   region: text("Whose."),
   count: whole("Into how many parts the rows are divided: a power of two.", 1, INDEX_PARTS_MAX),

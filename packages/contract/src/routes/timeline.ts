@@ -1,4 +1,7 @@
-/** What has changed: operations, outages and apps in one list. */
+/**
+ * Declares `GET /v1/timeline`, the route behind `patina timeline`. It merges operators' actions, outages of workers and
+ * regions, and changes to apps into one list, so that an operator can see what happened around an incident.
+ */
 import { TIMELINE_KINDS } from "@patina/endpoints";
 import { z } from "zod";
 import { text, whole } from "../parameters.js";

@@ -1,4 +1,9 @@
-/** Routes of a regional agent for its workers' life cycle, the region's drain, registrars' leases and moves. */
+/**
+ * Declares the API routes with which a regional agent manages workers. They list, drain, resume and remove workers,
+ * drain the whole region, renew the leases of registrars and schedulers, and move machines between workers or regions.
+ * Each entry gives a route's path, its required permission (`right`) and its schemas. The handlers are in
+ * `regional/src/workers/` and `regional/src/moves/`.
+ */
 import { HOST_STATES, type HostState } from "@patina/endpoints";
 import { z } from "zod";
 import { amount, flag, text } from "../parameters.js";
@@ -9,7 +14,7 @@ import { NEWER, row, strings } from "../shapes/values.js";
 
 export const DRAIN_WAIT_MS_MAX = 20_000;
 export const MOVED_TABLE = "machines";
-/** A shorter time would remove a worker whose agent is only restarted. */
+/** The lowest limit for automatic removal. A shorter one would remove a worker whose agent is merely restarting. */
 const AWAY_SECONDS_MIN = 60;
 const AWAY_SECONDS_MAX = 365 * 86_400;
 const TEXT_MAX = 1000;
@@ -90,13 +95,17 @@ const LEASE_QUERY = { worker: text("Refuses the request unless this is that work
 
 const leased = named("Leased", () => z.object({ worker: z.string() }));
 
+/**
+ * One step of `patina move`. `note` is the region's new record of the move, and `seen` is the version of the record
+ * that the command last read.
+ */
 const moveStep = lazy(() => {
   const place = { id: z.string().min(1), table: z.string().min(1).default(MOVED_TABLE) };
   const noted = {
     ...place,
     note: z.strictObject(moveNoteFields()),
     seen: z.string().nullable(),
-    // The note's app, and the row that the mover has read. Earlier releases send neither.
+    // The app to record in the note, and the row as the command last read it. Earlier releases send neither.
     app: z.string().optional(),
     read: z.strictObject({ app: z.string(), written_at: z.number().optional() }).nullable().optional(),
   };

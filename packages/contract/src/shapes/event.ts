@@ -1,4 +1,7 @@
-/** One entry in the record of who did what. */
+/**
+ * The API schema of one entry in the event log, which records who performed an operation such as a drain or a restore,
+ * and how it ended. The routes for events and for the timeline share it.
+ */
 import { z } from "zod";
 import { named } from "../schema.js";
 

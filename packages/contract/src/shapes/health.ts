@@ -1,4 +1,8 @@
-/** Findings, and the apps that are hurt. */
+/**
+ * The API schemas for health information, which several routes share. A finding is a problem, warning or note as
+ * `patina status` shows it. `HurtApps` is the released name for the summary of unhealthy apps, and an "emptied" app is
+ * one that has recently lost its last endpoint.
+ */
 import { SEVERITIES } from "@patina/health";
 import { z } from "zod";
 import { lazy, named } from "../schema.js";

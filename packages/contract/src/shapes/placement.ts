@@ -1,9 +1,17 @@
-/** Where an app runs: its regions, their machines, and the endpoints that follow from them. */
+/**
+ * The API schemas of the responses that say where an app runs. `/placement` returns the app's regions with their
+ * machine rows, `/endpoints` returns only the addresses to connect to, and a watch streams the changes line by line.
+ * The descriptions appear in the OpenAPI document.
+ */
 import { type Endpoint, ENDPOINT_FIELDS, type Field, type FieldKinds } from "@patina/endpoints";
 import { z } from "zod";
 import { named } from "../schema.js";
 import { missingRegion, placementClass, row, strings } from "./values.js";
 
+/**
+ * A reason that keeps all of a worker's machines out of endpoint lists. `Bar` is its released name in the OpenAPI
+ * document.
+ */
 export const bar = named("Bar", () => z.enum(["removed", "drained", "shut-down", "evicted", "left", "renamed"]));
 
 const out = named("Out", () =>
@@ -28,6 +36,10 @@ const out = named("Out", () =>
     .describe("Why machines get no traffic. `endpoints` takes it into account."),
 );
 
+/**
+ * A region's record of a machine's move to or from another region. `MoveNote` in `@patina/endpoints` explains the
+ * fields.
+ */
 export const moveNoteFields = () => ({
   number: z.int().positive(),
   state: z.enum(["leaving", "gone", "here"]),
@@ -41,7 +53,7 @@ export const moveNoteFields = () => ({
 
 export const moveNote = named("MoveNote", () => z.object({ ...moveNoteFields(), late: z.literal(true).optional() }));
 
-/** What a region says about an app's machines, apart from their rows. */
+/** The fields that accompany an app's rows, and determine which of its machines may be used. */
 export const circumstances = () => ({
   hosts: z
     .record(z.string(), z.record(z.string(), z.enum(["dead", "left"])))
@@ -111,7 +123,7 @@ const endpoint = named("Endpoint", () => {
     const value: z.ZodType = KINDS[kind]();
     return [name, (isRequired === true ? value : value.optional()).describe(about)] as const;
   });
-  // The type comes from the same table.
+  // The cast is safe, because the type `Endpoint` is derived from the same table.
   return z.object(Object.fromEntries(fields)) as z.ZodType as z.ZodType<Endpoint, Endpoint>;
 });
 

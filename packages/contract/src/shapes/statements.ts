@@ -1,4 +1,8 @@
-/** Statements in the forms that Corrosion's clients send, and the lines of their results. */
+/**
+ * The API schemas for SQL. A statement is a plain string, or a string with parameters, in any of the forms that clients
+ * of Corrosion (whose API Patina also serves) send. Results are streamed as lines of JSON: first the columns, then the
+ * rows, and then `eoq` (end of query). A live query continues with a line for each change.
+ */
 import { z } from "zod";
 import { lazy, named } from "../schema.js";
 import { missingRegion, row, strings } from "./values.js";

@@ -1,23 +1,28 @@
-/** Small values that many answers have. */
+/**
+ * Small schemas that many API routes share, such as a row, a timestamp and the body of an error response (`problem`).
+ * Each is a function that builds its schema on first use (see `schema.ts`).
+ */
 import { z } from "zod";
 import { lazy, named } from "../schema.js";
 
-/** For a field that clients may not rely on while a fleet is upgraded. */
+/** The description of a field that older agents do not send, so that clients cannot rely on it during an upgrade. */
 export const NEWER = "Missing from agents of an earlier release.";
 
 export const strings = lazy(() => z.array(z.string()));
 
 export const counts = lazy(() => z.record(z.string(), z.int()));
 
-/** Values by column. */
+/** A database row, as values by column name. */
 export const row = lazy(() => z.record(z.string(), z.unknown()));
 
 export const stamp = lazy(() => z.string().describe("A stamp of the hybrid clock, in decimal."));
 
 export const time = lazy(() => z.string().describe("ISO 8601, in UTC."));
 
+/** An app's status in a region: `serving` if it has a started machine there, and otherwise `standby`. */
 export const placementClass = named("PlacementClass", () => z.enum(["serving", "standby"]));
 
+/** Rates how recent a region's last heartbeat is. */
 export const indexGrade = named("IndexGrade", () => z.enum(["fresh", "stale", "expired"]));
 
 export const location = named("Location", () => z.object({ lat: z.number(), lon: z.number() }));
@@ -28,7 +33,7 @@ export const missingRegion = named("MissingRegion", () => z.object({ region: z.s
 
 export const retried = named("Retried", () => z.object({ applied: z.int(), remaining: z.int() }));
 
-/** The fields with which a writer can wait for its write elsewhere. */
+/** The fields that identify a write, so that the client can wait for it at another agent. */
 export const written = () => ({
   version: z.int().nullable().describe("Null if nothing has changed."),
   actor_id: z.string().describe("With the version, it names the write: `wait=ACTOR_ID:VERSION`."),

@@ -1,4 +1,9 @@
-/** Who may call this agent's HTTP API: the guard with its sources, and how this agent calls others. */
+/**
+ * Sets up access control for an agent's HTTP API when the agent starts. `Access` creates the guard that checks every
+ * incoming request, and gives it the data that it needs: the cluster's tokens, its revoked credentials, and the
+ * certificate authorities (CAs) of other clusters. It also disconnects revoked hosts, and signs this agent's own
+ * requests to other agents.
+ */
 import { hostname } from "node:os";
 import {
   type AccessPort,
@@ -25,16 +30,19 @@ import { MemberIdentity } from "./member-identity.js";
 import { Revocations } from "./revocations.js";
 import { Tokens } from "./tokens.js";
 
-/** Revocations that arrive without an event take effect after this time. */
+/** How often the table of tokens is polled. Polling finds revocations that arrived without a `changed` event. */
 const LOOK_EVERY_SECONDS = 2;
-/** No other cluster may use up the room for this cluster's own revocations. */
+/**
+ * The most revoked hosts that are accepted from one other cluster. The total number of revocations is limited, so
+ * another cluster could otherwise leave no room for this cluster's own.
+ */
 const LEARNED_PER_CLUSTER_MAX = 2000;
 
 export interface AccessParts {
   readonly config: DaemonConfig;
   readonly node: NodeId;
   readonly driver: Pick<AgentDriver, "store" | "write" | "onEvent" | "shutOut" | "isShutOut" | "members">;
-  /** This member's certificate; undefined for plaintext. */
+  /** This member's certificate, and a way to subscribe to its renewals. Undefined if the cluster uses plaintext. */
   readonly security:
     | { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void }
     | undefined;
@@ -52,6 +60,7 @@ export class Access implements AccessPort {
   readonly #stops: Stop[] = [];
   readonly #parts: AccessParts;
   readonly #authorities: AuthoritiesWatch;
+  /** Caches this cluster's parsed CA certificates, together with the PEM text that they were parsed from. */
   #own: { readonly ca: string; readonly certificates: ReturnType<typeof authoritiesIn> } | undefined;
 
   #release = (): void => undefined;
@@ -98,7 +107,7 @@ export class Access implements AccessPort {
     metrics.watchUnfitCallers(() => this.unfit.list().length);
   }
 
-  /** Throws `config-invalid` if members could not prove who they are. */
+  /** Throws `config-invalid` if access is enforced in a plaintext cluster, whose members could not authenticate. */
   static async open(parts: AccessParts): Promise<Access> {
     const { security, config, log } = parts;
     const { api } = config;
@@ -110,11 +119,12 @@ export class Access implements AccessPort {
     return new Access(parts, await AuthoritiesWatch.open(api.authorities, log));
   }
 
+  /** The callers that were admitted under `api.access = "report"`, but that `enforce` would reject. */
   get unfit(): Guard["unfit"] {
     return this.guard.unfit;
   }
 
-  /** What an operator should know, in words. */
+  /** The text of the finding `open-api`: other clusters' CAs cannot be read, or the API is open to the network. */
   get fault(): string | undefined {
     const { access = "open", address, local } = this.#parts.config.api;
     if (this.#authorities.fault !== undefined)
@@ -124,11 +134,11 @@ export class Access implements AccessPort {
     return `every host that reaches ${address} can change data and settings${place}: set api.access. See ops/guide/operate/security.md#who-may-call-the-api`;
   }
 
-  /** Set once this agent has heard that its own host was revoked. */
+  /** The error with which requests are rejected once this agent has learned that its own host was revoked. */
   get revoked(): AppError | undefined {
     if (!this.revocations.has(this.#host)) return undefined;
     const { node, config } = this.#parts;
-    // With this code, commands and routers go on to another agent.
+    // This error code makes commands and routers fail over to another agent.
     return new AppError(
       "agent-unreachable",
       `the host of ${config.worker ?? `node ${node}`} was revoked, and serves nobody`,
@@ -142,7 +152,7 @@ export class Access implements AccessPort {
     return this.tokens.end(id, by, kept);
   }
 
-  /** Takes the hosts that another cluster has revoked. Throws `too-many`. */
+  /** Records the hosts that another cluster has revoked. Throws `too-many` if that cluster exceeds its limit. */
   async learnRevoked(cluster: string, nodes: readonly string[], by: string): Promise<void> {
     if (new Set([...this.revocations.hostsOf(cluster), ...nodes]).size > LEARNED_PER_CLUSTER_MAX) {
       throw new AppError("too-many", `other clusters learn of ${LEARNED_PER_CLUSTER_MAX} revoked hosts of ${cluster}`, {
@@ -156,7 +166,7 @@ export class Access implements AccessPort {
     if (rows.length > 0) await this.#commit(rows);
   }
 
-  /** From now on, requests of this process carry the member's certificate. */
+  /** Makes this process sign all its later requests to other agents with the member's certificate. */
   identifyRequests(): void {
     const { security } = this.#parts;
     if (security === undefined) return;
@@ -170,6 +180,7 @@ export class Access implements AccessPort {
     for (const stop of this.#stops) stop();
   }
 
+  /** Keeps revoked hosts disconnected, and refreshes the cached tokens and revocations when their table changes. */
   #followRevocations(): void {
     const { config, driver, log } = this.#parts;
     const { revocations } = this;
@@ -182,6 +193,8 @@ export class Access implements AccessPort {
       this.endings.outdate();
       revocations.reload();
     });
+    // A revoked host no longer receives changes, so it writes its own revocation once a peer has rejected it as
+    // revoked.
     const look = async (): Promise<void> => {
       const missing = [...revocations.look(), ...revocations.adding(driver.isShutOut ? [this.#host] : [], "a peer")];
       if (missing.length > 0) await this.#commit(missing);
@@ -203,13 +216,18 @@ export class Access implements AccessPort {
   }
 }
 
-/** Under any name but the advertised one, another port may be that of a load balancer in front of this agent. */
+/**
+ * Whether a signed request was addressed to another port of this agent's host, where an agent of the other tier may
+ * listen. Only the advertised host name counts: under any other name, the port may belong to a load balancer in front
+ * of this agent.
+ */
 function isNeighbour({ advertise, address }: DaemonConfig["api"], { host, port }: Addressee): boolean {
   if (advertise === undefined || port === undefined) return false;
   const advertised = new URL(advertise);
   return host === advertised.hostname && port !== portOfUrl(advertised) && !address.endsWith(`:${port}`);
 }
 
+/** The host names by which clients may call this agent. */
 function namesOf({ api, gossip, cluster }: DaemonConfig): ReadonlySet<string> {
   const advertised = api.advertise === undefined ? [] : [new URL(api.advertise).host];
   const hosts = [...advertised, api.address, gossip.advertise, hostname(), sharedNameOf(cluster.name), ...api.hosts];

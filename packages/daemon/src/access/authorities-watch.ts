@@ -1,4 +1,8 @@
-/** The authorities of other clusters, whose members may call this agent. The directory is read again when it changes. */
+/**
+ * Loads the certificate authorities (CAs) of other clusters from the directory `api.authorities`, and reloads them when
+ * the files change. The agent needs these CAs to authenticate members of other clusters, for example a router that
+ * calls a regional agent, and to verify the agents that it calls over HTTPS.
+ */
 import type { X509Certificate } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -15,7 +19,7 @@ export class AuthoritiesWatch {
   #authorities: Authorities = new Map();
   #texts = "";
   #fault: string | undefined;
-  /** Of the files when they were last read without a problem. */
+  /** The directory's fingerprint at the last read. It is undefined after a failed read, so that the read is retried. */
   #mark: string | undefined;
   #stopLooking: Stop | undefined;
 
@@ -24,7 +28,9 @@ export class AuthoritiesWatch {
     this.#log = log;
   }
 
-  /** A missing directory is a fault that can be mended while the agent runs. */
+  /**
+   * Does not throw for a missing directory, but reports it in `fault`, so that it can be fixed while the agent runs.
+   */
   static async open(dir: string | undefined, log: Logger): Promise<AuthoritiesWatch> {
     const watch = new AuthoritiesWatch(dir, log);
     await watch.#look();
@@ -36,12 +42,12 @@ export class AuthoritiesWatch {
     return this.#authorities.get(cluster) ?? [];
   }
 
-  /** All of them as PEM. Each HTTPS request of this agent asks for it. */
+  /** All the CA certificates as one PEM text. It is precomputed, because every outgoing HTTPS request needs it. */
   get texts(): string {
     return this.#texts;
   }
 
-  /** What is wrong with the files, in words. */
+  /** Describes why the files cannot be used. Undefined if they were all loaded. */
   get fault(): string | undefined {
     return this.#fault;
   }
@@ -72,7 +78,10 @@ export class AuthoritiesWatch {
   }
 }
 
-/** Undefined if a file cannot be reached. Reading then names the problem. */
+/**
+ * Returns a text that changes whenever a file in the directory changes. Returns undefined if a file is inaccessible;
+ * the caller then tries to read the files, which produces the error message.
+ */
 function markOf(dir: string): string | undefined {
   try {
     return readdirSync(dir)

@@ -1,6 +1,8 @@
 /**
- * Finds the tokens, join tokens and clients' certificates that end soon. An agent that sees a credential late in its term writes one
- * record of that, so the warning is the same at every agent, and outlasts restarts.
+ * Finds the tokens, join tokens and client certificates that expire soon, so that `patina status` can warn about them.
+ * Tokens and certificates cause a warning only if a client still uses them. An agent that sees such a credential late
+ * in its lifetime therefore writes one replicated _use record_. The warnings are computed from these records, so they
+ * are the same at every agent and survive restarts.
  */
 import {
   countsAsUse,
@@ -27,13 +29,16 @@ import type { JoinTokens } from "./join-tokens.js";
 import type { Tokens } from "./tokens.js";
 
 const { use: USE, extension: EXTENSION } = ACCESS_RECORDS;
-/** Without a change of the table, the warnings are worked out again after this time. */
+/** The warnings are recomputed after this time, even if the table of tokens has not changed. */
 const FRESH_MS = 30_000;
-/** All agents may see one token at the same moment. About so many of them write in one look, and the others then have the record. */
+/**
+ * About this many agents, chosen at random, write records in one round. All agents may see the same token at the same
+ * moment, and would otherwise all write its record. The other agents receive the record by replication.
+ */
 const WRITERS = 10;
-/** Further rows wait for the next look. */
+/** The most records that one round writes, and the most that it deletes. The rest wait for a later round. */
 const ROWS_AT_ONCE_MAX = 100;
-/** Credentials that wait for a look. Further ones count at a later request. */
+/** The most credentials that can wait for the next round. Others are ignored until a later request uses them. */
 const SEEN_MAX = 10_000;
 
 type UseRecord = DetailsOf<typeof USE>;
@@ -44,14 +49,16 @@ export interface EndingWatchParts {
   readonly rules: TokenRules;
   readonly tokens: Pick<Tokens, "find" | "check">;
   readonly joinTokens: Pick<JoinTokens, "list">;
+  /** Returns the number of members that are alive. */
   readonly members: () => number;
 }
 
 export class EndingWatch {
   readonly #parts: EndingWatchParts;
   readonly #rng = new Rng(newSeed());
+  /** The credentials that requests have used since the last round, by id. */
   readonly #seen = new Map<string, Used>();
-  /** By the rest of their ids. */
+  /** The stored use records, keyed by `CREDENTIAL_ID:EXPIRY_MS`. */
   #uses: ReadonlyMap<string, UseRecord> = new Map();
   #litter: readonly RowWrite[] = [];
   #endings: readonly Ending[] = [];
@@ -61,16 +68,17 @@ export class EndingWatch {
     this.#parts = parts;
   }
 
+  /** Notes that a request has used this credential. */
   note(used: Used): void {
     if (this.#seen.size < SEEN_MAX) this.#seen.set(used.id, used);
   }
 
-  /** Call it when the table has changed. */
+  /** Makes the next `update` read the records again. Call it when the table of tokens has changed. */
   outdate(): void {
     this.#readMs = -Infinity;
   }
 
-  /** The credentials of these kinds that end soon, in words. */
+  /** Returns a warning about the credentials of these kinds that expire soon, or undefined if there are none. */
   fault(...kinds: readonly Ending["kind"][]): string | undefined {
     const { cluster, wallMs } = this.#parts.rules;
     return endingsText(
@@ -80,7 +88,10 @@ export class EndingWatch {
     );
   }
 
-  /** Call it every few seconds. */
+  /**
+   * Runs one round: refreshes the warnings, writes new use records and deletes obsolete ones. Call it every few
+   * seconds.
+   */
   async look(): Promise<void> {
     const { rules, members, commit } = this.#parts;
     const nowMs = Math.floor(rules.wallMs());
@@ -101,13 +112,15 @@ export class EndingWatch {
     this.#endings = [
       ...joins.map(({ id, fromMs, endMs }) => ({ kind: "join token" as const, id, fromMs, endMs })),
       ...near.flatMap((use): Ending[] => {
+        // A token that was extended or revoked since the record was written needs no warning.
         if (use.kind === "token") return this.#spanOf(use.id)?.endMs === use.endMs ? [use] : [];
         const isReplaced = uses.some((it) => isNamesake(it, use) && it.endMs > use.endMs);
         return isReplaced || rules.isRevoked(use.id) ? [] : [{ ...use, id: use.name }];
       }),
     ];
     const pastMs = witnessedMsOf(systemNow()) - WARN_BEFORE_MS;
-    // An extension may arrive before its token, so only one that is over counts as left behind.
+    // Replication may deliver an extension before its token, so an extension without a token is deleted only after it
+    // has expired.
     const isLeftBehind = ([id = ""]: readonly string[], endMs = Infinity): boolean =>
       endMs < pastMs && tokens.find(id) === undefined;
     this.#litter = [
@@ -118,7 +131,10 @@ export class EndingWatch {
     ];
   }
 
-  /** A certificate is also recorded early if it replaces a recorded one, because that ends the warning. */
+  /**
+   * Returns use records for the credentials that were seen late in their lifetime. A new certificate is recorded right
+   * away if it replaces a recorded one of the same name, because that clears the warning about the old certificate.
+   */
   #newUses(nowMs: number): RowWrite[] {
     const rows: RowWrite[] = [];
     for (const [id, used] of this.#seen) {
@@ -129,7 +145,8 @@ export class EndingWatch {
       const use = { ...span, kind: used.kind, id, at: nowMs };
       const key = `${id}:${use.endMs}`;
       const known = this.#uses.get(key);
-      const isLate = countsAsUse(use, nowMs) && !(known !== undefined && countsAsUse(known, known.at));
+      const isRecordedLate = known !== undefined && countsAsUse(known, known.at);
+      const isLate = countsAsUse(use, nowMs) && !isRecordedLate;
       const replaces =
         known === undefined && [...this.#uses.values()].some((it) => isNamesake(it, use) && it.endMs < use.endMs);
       if (isLate || replaces) rows.push(recordRow(USE, [key], use));
@@ -137,7 +154,10 @@ export class EndingWatch {
     return rows;
   }
 
-  /** Undefined for a token that no extension would help. One without a record of its making counts as long-lived. */
+  /**
+   * Returns a token's validity period, or undefined if extending the token would not help, as after a revocation. A
+   * token whose creation time was not recorded is treated as long-lived.
+   */
   #spanOf(id: string): (Span & { readonly name: string }) | undefined {
     const { tokens } = this.#parts;
     const token = tokens.find(id);

@@ -1,4 +1,8 @@
-/** Judges a request to extend a token or a join token. */
+/**
+ * Validates a request of `patina token extend`, which gives a token or a join token a later expiry time. The result is
+ * an _extension_, a record that the caller stores beside the token. Some tokens can be extended only with the signature
+ * of an operator's certificate, which is also checked here.
+ */
 import { type Extension, termOf, type TokenRules } from "@patina/api";
 import { AppError } from "@patina/base";
 import type { Api, Body } from "@patina/contract";
@@ -7,9 +11,9 @@ export type WantedExtension = Body<Api["extendToken"]>;
 
 export interface Extendable {
   readonly id: string;
-  /** Its present end; Unix ms. */
+  /** The token's current expiry time, in Unix milliseconds. */
   readonly endMs: number;
-  /** Why it is refused, apart from its expiry. */
+  /** Why the token is invalid regardless of its expiry, for example because it was revoked. */
   readonly defect: string | undefined;
   readonly needsSignature: boolean;
 }
@@ -17,14 +21,14 @@ export interface Extendable {
 export const SIGNING_HINT =
   "Run the command with an operator's certificate in PATINA_IDENTITY, and without PATINA_TOKEN.";
 
-/** A token that has only expired can be extended. Throws `bad-request` or `right-missing`. */
+/** Returns the extension to store. An expired token can be extended too. Throws `bad-request` or `right-missing`. */
 export function extensionFor(token: Extendable, wanted: WantedExtension, rules: TokenRules): Extension {
   const { id, endMs, defect, needsSignature } = token;
   const { signed, expires_in_seconds: seconds } = wanted;
   if (defect !== undefined)
     throw new AppError("bad-request", `${id} cannot be extended: ${defect}`, { hint: "Make a new token." });
   const at = signed?.at ?? Math.floor(rules.wallMs());
-  // A signature that is not needed yet stays, since the cluster may ask for it later.
+  // The signature is stored even if it is not needed now, because `api.signed_operators` may be enabled later.
   const extension = { expiresMs: at + seconds * 1000, at, grant: signed };
   if (extension.expiresMs < endMs) {
     throw new AppError("bad-request", `the token ${id} lasts until ${new Date(endMs).toISOString()} already`, {

@@ -1,6 +1,7 @@
 /**
- * A region's records of its join tokens, for the list, for warnings and for extensions. A token is valid by its own signature, so it
- * needs no record, and a record admits nobody.
+ * Keeps a region's records of its join tokens, with which new hosts enrol. The records let operators list and extend
+ * the tokens, and let agents warn before a token expires. A join token is valid because of its own signature, so it
+ * also works without a record, and a record alone admits no host.
  */
 import { type JoinTokensPort, type ListedJoinToken, termOf, type TokenRules } from "@patina/api";
 import type { RowWrite } from "@patina/base";
@@ -17,7 +18,9 @@ import { extensionFor, type WantedExtension } from "./extending.js";
 import { extensionDeletions, extensionRows, readExtension } from "./token-rows.js";
 
 const JOIN = ACCESS_RECORDS.joinToken;
-/** Beyond that, the records of revoked tokens go, and then those that end first. */
+/**
+ * At this limit, the records of revoked tokens are deleted first, and then those of the tokens that expire earliest.
+ */
 const RECORDS_MAX = 1000;
 
 type JoinRecord = DetailsOf<typeof JOIN>;
@@ -35,7 +38,7 @@ export class JoinTokens implements JoinTokensPort {
     this.#parts = parts;
   }
 
-  /** The latest to expire first. Revoked ones are left out, as among the other tokens. */
+  /** Lists the join tokens, latest expiry first. Revoked tokens are omitted, as in the list of API tokens. */
   list(): ListedJoinToken[] {
     const { isRevoked } = this.#parts.rules;
     const authorities = this.#authorities();
@@ -44,12 +47,15 @@ export class JoinTokens implements JoinTokensPort {
       .toSorted((a, b) => b.endMs - a.endMs);
   }
 
-  /** The end of a token with its extension, in Unix ms. Any member can write a record, so only an operator's signature counts. */
+  /**
+   * Returns a token's expiry time, including any extension, in Unix milliseconds. Any member could write an extension
+   * record, so an extension counts only if an operator has signed it.
+   */
   endOf({ id, expiresMs }: { readonly id: string; readonly expiresMs: number }): number {
     return this.#termOf(id, expiresMs).endMs;
   }
 
-  /** A second call changes nothing. */
+  /** Stores the record of a new join token. Recording the same token again changes nothing. */
   async record({
     id,
     expires_ms: expiresMs,
@@ -77,6 +83,7 @@ export class JoinTokens implements JoinTokensPort {
     return recordsById(this.#parts.store, JOIN);
   }
 
+  /** The ids of the region's current CAs, in the form in which a record names the CA that signed its token. */
   #authorities(): ReadonlySet<string> {
     const { authoritiesOf, cluster } = this.#parts.rules;
     return new Set(authoritiesOf(cluster).map(({ publicKey }) => nodeOfKey(publicKey)));
@@ -94,7 +101,7 @@ export class JoinTokens implements JoinTokensPort {
     );
   }
 
-  /** An extension ends with the certificate that has signed it. */
+  /** Applies a token's extension, unless the certificate that signed the extension has been revoked. */
   #termOf(
     id: string,
     expiresMs: number,

@@ -1,11 +1,15 @@
-/** This member towards the agents that it calls: it signs with its certificate, and knows the authorities of their certificates. */
+/**
+ * The identity with which an agent calls the APIs of other agents. It signs an `authorization` header with the member's
+ * certificate, and supplies the certificate authorities (CAs) with which the called agents are verified. Each header is
+ * valid for one host, and is reused for a short time, so that not every request needs a new signature.
+ */
 import type { Identity } from "@patina/api";
 import { type Credentials, portOfUrl, signIdentity } from "@patina/security";
 import { systemNow } from "@patina/system";
 
-/** A third of how long receivers accept a header, so that clocks may differ. */
+/** How long a header is reused. Receivers accept it for three times as long, which allows for clock differences. */
 const SIGN_EVERY_MS = 20_000;
-/** Hosts whose headers are kept. An agent calls fewer. */
+/** The most hosts whose headers are cached. An agent normally calls fewer hosts than this. */
 const HOSTS_MAX = 1000;
 
 interface Signed {
@@ -19,7 +23,7 @@ export class MemberIdentity implements Identity {
   readonly #others: () => string;
   readonly #signed = new Map<string, Signed>();
 
-  /** `others`: the authorities of other clusters, as PEM. */
+  /** `others` returns the CA certificates of other clusters, as PEM. */
   constructor(credentials: () => Credentials, others: () => string) {
     this.#credentials = credentials;
     this.#others = others;

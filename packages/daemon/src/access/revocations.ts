@@ -1,4 +1,8 @@
-/** The credentials that were revoked for good. The set only grows: an agent writes a revocation again if its row goes missing. */
+/**
+ * Holds the cluster's revoked credentials in memory, so that the API can check every request against them. Revocations
+ * are stored as replicated rows, and are permanent. The set in memory therefore only grows: if the row of a revocation
+ * disappears from the database, the agent writes the row again.
+ */
 import type { Revocation } from "@patina/api";
 import { AppError, type RowWrite } from "@patina/base";
 import { hostOf } from "@patina/security";
@@ -6,13 +10,17 @@ import type { SqliteStore } from "@patina/database";
 import { systemNow } from "@patina/system";
 import { countRevocations, readRevocations, revocationRow } from "./token-rows.js";
 
-/** Further revocations are refused. Only hosts, certificates and operators' tokens need one. */
+/**
+ * The most revocations that a cluster keeps. Only hosts, certificates and operators' tokens need a revocation; other
+ * tokens are simply deleted.
+ */
 const REVOCATIONS_MAX = 20_000;
 
 export class Revocations {
   readonly #store: Pick<SqliteStore, "read">;
   readonly #byId = new Map<string, Revocation>();
   readonly #listeners: (() => void)[] = [];
+  /** The revocations that are known in memory, but no longer have a row. */
   #missing: readonly Revocation[] = [];
   #stored = 0;
 
@@ -25,12 +33,12 @@ export class Revocations {
     return this.#byId.has(id);
   }
 
-  /** The latest first. */
+  /** Lists the revocations, newest first. */
   list(): readonly Revocation[] {
     return [...this.#byId.values()].toSorted((a, b) => b.atMs - a.atMs);
   }
 
-  /** The revoked nodes of a cluster, sorted. */
+  /** Returns the sorted node ids of a cluster's revoked hosts. */
   hostsOf(cluster: string): readonly string[] {
     const hosts = [...this.#byId.keys()].flatMap((id) => hostOf(id) ?? []);
     return hosts.flatMap((host) => (host.cluster === cluster ? host.node : [])).sort();
@@ -40,7 +48,9 @@ export class Revocations {
     this.#listeners.push(listener);
   }
 
-  /** The rows that revoke these credentials, if they are not revoked yet. Throws `too-many`. */
+  /**
+   * Returns the rows to commit in order to revoke these credentials, skipping those already revoked. Throws `too-many`.
+   */
   adding(ids: readonly string[], by: string): RowWrite[] {
     const fresh = [...new Set(ids)].filter((id) => !this.#byId.has(id));
     if (fresh.length > 0 && this.#byId.size + fresh.length > REVOCATIONS_MAX) {
@@ -55,13 +65,16 @@ export class Revocations {
     return fresh.map((id) => revocationRow({ id, by, atMs: systemNow().wallMs }));
   }
 
-  /** The rows that went missing. It also finds rows that arrived without an event, as in a merge of two copies. */
+  /**
+   * Returns the rows that have disappeared and must be written again. It first reloads if the number of rows has
+   * changed, because rows can arrive without an event, for example when two replicas are merged.
+   */
   look(): RowWrite[] {
     if (countRevocations(this.#store) !== this.#stored) this.reload();
     return this.#missing.map(revocationRow);
   }
 
-  /** Call it when the table has changed. */
+  /** Reads the revocations from the database. Call it when the table of tokens has changed. */
   reload(): void {
     const stored = new Map(readRevocations(this.#store).map((it) => [it.id, it]));
     const { size } = this.#byId;

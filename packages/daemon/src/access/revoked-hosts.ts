@@ -1,6 +1,8 @@
 /**
- * A region and the global tier tell each other which of their own hosts are revoked. The answer to each heartbeat has a digest of both
- * lists, and the border exchanges the lists when its own digest differs. No cluster can revoke a host of another one in this way.
+ * A region and the global tier tell each other which of their own hosts are revoked, so that both reject those hosts.
+ * This file computes a short hash of the two lists, which a router includes in its response to each heartbeat of the
+ * region. If the agent that sent the heartbeat (the region's publisher) computes a different hash, it exchanges the
+ * full lists with the router. A cluster cannot revoke another cluster's hosts in this way.
  */
 import { hashOf } from "@patina/api";
 import { GLOBAL_CLUSTER } from "@patina/operator";

@@ -1,4 +1,8 @@
-/** Reads and writes tokens, with the records that belong to them. */
+/**
+ * Converts between API tokens and their rows in the replicated table of tokens. The same table holds three other kinds
+ * of record: a token's _origin_ (who created it), its _extensions_ (later expiry times), and revocations. Functions
+ * that return `RowWrite` only build rows, which the caller then commits.
+ */
 import type { Extension, Revocation, StoredToken, TokenOrigin } from "@patina/api";
 import type { RowWrite } from "@patina/base";
 import {
@@ -21,12 +25,12 @@ export function readToken(store: Store, id: string): StoredToken | undefined {
   return store.read(`${ALL_TOKENS} AND id = ?`, [id]).map((row) => tokenIn(store, row))[0];
 }
 
-/** The latest to expire first, without regard to extensions. */
+/** Reads all tokens, sorted by their original expiry time, latest first. Extensions do not affect the order. */
 export function readTokens(store: Store): StoredToken[] {
   return store.read(`${ALL_TOKENS} ORDER BY expires DESC, id`).map((row) => tokenIn(store, row));
 }
 
-/** A revocation holds even if its details are invalid. */
+/** Reads all revocations. A record with invalid details still counts, so that its credential stays revoked. */
 export function readRevocations(store: Store): Revocation[] {
   return readRecords(store, REVOCATION).map(({ parts: [id = ""], details }) => {
     return { id, by: details?.by ?? "", atMs: details?.at ?? 0 };
@@ -51,12 +55,13 @@ export function tokenDeletions(store: Store, { id, origin: made }: StoredToken):
   return [...kinds.map((kind) => recordDeletion(kind, [id])), ...extensionDeletions(store, id)];
 }
 
+/** Returns the token's extension with the latest expiry. There can be several if two agents extended it at once. */
 export function readExtension(store: Store, id: string): Extension | undefined {
   const all = readRecords(store, EXTENSION, id).flatMap(({ details }) => details ?? []);
   return all.toSorted((a, b) => b.expiresMs - a.expiresMs)[0];
 }
 
-/** It replaces the extensions that this agent knows. */
+/** Returns the rows that store a new extension, and delete the token's other extensions that this agent knows. */
 export function extensionRows(store: Store, id: string, next: Extension): RowWrite[] {
   const row = recordRow(EXTENSION, [id, String(next.expiresMs)], next);
   return [...extensionDeletions(store, id).filter(({ values }) => values["id"] !== row.values["id"]), row];

@@ -1,4 +1,8 @@
-/** Makes, finds and revokes bearer tokens. The database has only their hashes, so a copy of it opens nothing. */
+/**
+ * Creates, finds, extends and revokes the API's bearer tokens. The database stores only their hashes, so a copy of the
+ * database grants no access. Each token records its _issuers_: the credential that created it, and that credential's
+ * own issuers. Revoking an issuer also revokes its tokens, unless the operator asks to keep them.
+ */
 import {
   type Caller,
   checkToken,
@@ -20,9 +24,12 @@ import type { Revocations } from "./revocations.js";
 import { extensionFor, SIGNING_HINT, type WantedExtension } from "./extending.js";
 import { extensionRows, originRow, readToken, readTokens, tokenDeletions, tokenRows } from "./token-rows.js";
 
-/** A stored token is read again after this time, even if no change of the table was reported. */
+/** A cached token is read again after this time, even if no change of the table was reported. */
 const FOUND_FOR_MS = 1000;
-/** A token keeps its first issuer, a person or a host, and the latest ones up to this number. */
+/**
+ * The most issuers that a token records. A longer chain keeps its original issuer (a person or a host) and the most
+ * recent ones.
+ */
 const ISSUERS_MAX = 32;
 
 export interface TokensParts {
@@ -39,7 +46,7 @@ type Wanted = Parameters<TokensPort["create"]>[0];
 
 export class Tokens implements TokensPort {
   readonly #parts: TokensParts;
-  /** Only tokens that exist, so the table limits it. */
+  /** Only existing tokens are cached, so requests with invented ids cannot make the cache grow. */
   readonly #found = new Map<string, StoredToken>();
   #foundSinceMs = -Infinity;
 
@@ -56,13 +63,13 @@ export class Tokens implements TokensPort {
     return found;
   }
 
-  /** Call it when the table has changed. */
+  /** Empties the cache. Call it when the table of tokens has changed. */
   outdate(): void {
     this.#found.clear();
     this.#foundSinceMs = monotonicMs();
   }
 
-  /** Expired ones stay in the list until they are revoked. */
+  /** Lists all tokens. Expired tokens stay in the list until they are revoked. */
   list(): readonly StoredToken[] {
     return readTokens(this.#parts.store);
   }
@@ -89,7 +96,8 @@ export class Tokens implements TokensPort {
   async revoke(id: string, caller: Caller, keepsIssued: boolean): ReturnType<TokensPort["revoke"]> {
     const token = this.find(id);
     if (token === undefined) return this.#parts.isJoinToken(id) ? this.end(tokenId(id), caller) : undefined;
-    // Only an operator's token can have made others, some of which may still be on their way here.
+    // Only an operator's token can have created other tokens. Some of those may not have been replicated to this agent
+    // yet, so deleting rows is not enough, and a permanent revocation is recorded.
     if (token.right === "operate" && !keepsIssued)
       return (await this.end(tokenId(id), caller)).filter((it) => it.id !== id);
     await this.#parts.commit(tokenDeletions(this.#parts.store, token));
@@ -111,15 +119,16 @@ export class Tokens implements TokensPort {
   }
 
   /**
-   * Revokes any credential. The rows of its tokens go too, because earlier releases know no other revocation. Those that are `kept`
-   * change their issuer in the same transaction, so no agent refuses them in between.
+   * Revokes a credential of any kind, and returns the tokens that are revoked with it. The rows of those tokens are
+   * deleted too, because agents of earlier releases do not know revocation records. The tokens in `kept` are
+   * transferred to the caller in the same transaction, so that no agent rejects them in between.
    */
   async end(id: string, caller: Caller, kept: Kept = []): Promise<readonly StoredToken[]> {
     const { store, revocations, commit } = this.#parts;
     const keptById = new Map(kept.map((it) => [it.id, it]));
     const issued = this.list().filter((token) => this.check(token).ids.includes(id));
     const ended = issued.filter((token) => !keptById.has(token.id) || tokenId(token.id) === id);
-    // What an earlier revocation has ended stays ended.
+    // If the credential was already revoked, nothing is transferred, because that would make its tokens valid again.
     const taken = revocations.has(id) ? [] : issued.filter((token) => !ended.includes(token));
     await commit([
       ...taken.map((token) => this.#takingOver(token, id, caller, keptById.get(token.id)?.signed)),
@@ -129,7 +138,10 @@ export class Tokens implements TokensPort {
     return ended;
   }
 
-  /** Throws `bad-request` if the token would end all the same. */
+  /**
+   * Returns the row that replaces the token's issuer `from` with the caller. Throws `bad-request` if the token would
+   * not stay valid for as long as before.
+   */
   #takingOver(token: StoredToken, from: string, caller: Caller, signed: Kept[number]["signed"]): RowWrite {
     const { rules, host } = this.#parts;
     const { ids = [host.id] } = caller;
@@ -141,7 +153,8 @@ export class Tokens implements TokensPort {
       expiresMs: signed.expires_ms,
     };
     const others = [...new Set([...issuers.filter((it) => it !== from), ...ids])];
-    // Earlier releases know no keeper, and accept the token only without the former signature.
+    // `keeper` is the new operator's signature, and `grant` is the original one. Earlier releases ignore `keeper`, and
+    // reject a token whose `grant` comes from a revoked certificate, so both are omitted unless they are required.
     const origin = { by, at, issuers: limited(others), ...(needsGrant(token, rules) ? { grant, keeper } : {}) };
     const [before, after] = [this.check(token), this.check({ ...token, origin })];
     if (!after.ids.includes(from) && after.endMs >= before.endMs && after.defect() === before.defect())
@@ -161,8 +174,9 @@ export class Tokens implements TokensPort {
       throw new AppError("right-missing", message, { hint, details: { right: "operate" } });
     }
     const signer = grantedBy(grant, token, cluster, authoritiesOf);
-    const problem =
-      "refused" in signer ? signer.refused : isRevoked(signer.id) ? "its certificate was revoked" : undefined;
+    let problem: string | undefined;
+    if ("refused" in signer) problem = signer.refused;
+    else if (isRevoked(signer.id)) problem = "its certificate was revoked";
     if (problem !== undefined)
       throw new AppError("bad-request", `the token's signature is refused: ${problem}`, { hint });
     if (this.find(token.id) !== undefined)

@@ -1,7 +1,8 @@
 /**
- * Loads a TOML file, the local settings over it (`iad.local.toml` beside `iad.toml`), and environment variables over both
- * (`PATINA__GOSSIP__ADVERTISE` sets `gossip.advertise`). All mistakes are reported at once, each with file, line and key,
- * before anything starts.
+ * Loads and validates a program's configuration. It has three layers, each of which overrides the one before: a TOML
+ * file, its local settings (`iad.local.toml` beside `iad.toml`), and environment variables (`PATINA__GOSSIP__ADVERTISE`
+ * sets `gossip.advertise`). All mistakes are reported together before anything starts, each with its file, line and
+ * key.
  */
 import { existsSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
@@ -13,7 +14,7 @@ const ENV_PREFIX = "PATINA__";
 
 type Tree = { [key: string]: unknown };
 
-/** The file for settings that `patina join` never replaces. */
+/** Returns the path of the local settings file, which `patina join` never replaces. */
 export function localConfigOf(path: string): string {
   return `${path.replace(/\.toml$/, "")}.local.toml`;
 }
@@ -44,6 +45,7 @@ export function loadConfig<T>(
   const problems = checked.error.issues.map((issue) => {
     const { path: keys, message } = issue;
     const faulty = issue.code === "unrecognized_keys" ? [...keys, ...issue.keys.slice(0, 1)] : keys;
+    // Name the local file if it sets the faulty key, or if it is the only file with that key's section.
     const isLocalSection = !has(main.tree, faulty.slice(0, 1)) && has(local?.tree, faulty.slice(0, 1));
     const file = local !== undefined && (has(local.tree, faulty) || isLocalSection) ? local : main;
     const line = lineOf(file.text, keys.map(String));
@@ -73,7 +75,7 @@ function merged(below: Tree, above: Tree): Tree {
   return { ...below, ...Object.fromEntries(entries) };
 }
 
-/** Lists count as one value. */
+/** Whether the tree has a value at this path of keys. A path that leads into a list only needs the list to exist. */
 function has(tree: unknown, [key, ...rest]: readonly PropertyKey[]): boolean {
   if (key === undefined || !isTree(tree)) return tree !== undefined;
   return has(tree[String(key)], rest);
@@ -84,7 +86,7 @@ function parseToml(path: string, text: string): Tree {
     return parse(text);
   } catch (cause) {
     const where = cause instanceof TomlError ? `:${cause.line}:${cause.column}` : "";
-    // The further lines quote the file, and each would count as a problem of its own.
+    // Only the first line is kept. The other lines quote the file, and each would be counted as a separate problem.
     const [reason] = messageOf(cause).split("\n");
     throw new AppError("config-invalid", `${path}${where}: ${reason}`, {
       cause,
@@ -97,7 +99,10 @@ function keysOf(name: string): string[] {
   return name.slice(ENV_PREFIX.length).toLowerCase().split("__");
 }
 
-/** A plain value in the file is replaced when a variable sets a key below it. */
+/**
+ * Sets the value at a path of keys, and creates the sections on the way. A plain value on that path is replaced by a
+ * section.
+ */
 function set(tree: Tree, keys: readonly string[], value: unknown): void {
   let at = tree;
   for (const key of keys.slice(0, -1)) {
@@ -121,7 +126,7 @@ function parseScalar(value: string): unknown {
   }
 }
 
-/** The line of a key below its section's header. */
+/** Returns the number of the line that sets a key, or that of its section's header if the key is missing. */
 function lineOf(text: string, keys: readonly string[]): number | undefined {
   const key = keys.find((part, i) => i === Math.min(1, keys.length - 1) && part !== "");
   const section = keys.length > 1 ? keys[0] : undefined;

@@ -1,4 +1,7 @@
-/** The configuration schema of both tiers, with the default and purpose of each key. */
+/**
+ * The schema of the configuration that regional agents and routers have in common. Each tier extends it with its own
+ * sections. Every key is declared with its validation, its default and a description for the configuration reference.
+ */
 import { ACCESS_MODES, LEVELS } from "@patina/api";
 import { defaultEndpointRules } from "@patina/endpoints";
 import { isAddress } from "@patina/membership";
@@ -14,7 +17,7 @@ const reachable = addressSchema.refine(isAddress, {
     "must be host:port as others can reach it: a name, an IPv4 address or an IPv6 address in brackets, and a port from 1 to 65535",
 });
 const TO_ADVERTISE = "must be set: the agent listens on every address of this host, and others need one of them";
-/** Members learn it from datagrams, which have little room. */
+/** The advertised URL of an API. Its length is limited because it is sent to other members in small UDP datagrams. */
 const url = z
   .url({ protocol: /^https?$/, error: "must be an http:// or https:// URL" })
   .regex(/^[\x20-\x7e]{1,256}$/, "must have at most 256 characters, all of them ASCII");
@@ -122,12 +125,12 @@ const api = openApi.superRefine(({ address: listening, advertise, anonymous }, c
   }
 });
 
-/** A listener's own token; see `ListenerAccess`. */
+/** A fixed token that is configured for one listener; see `ListenerAccess`. */
 export const listenerTokenSchema = z
   .string()
   .regex(/^[\x21-\x7e]{1,1024}$/, "must be 1 to 1,024 ASCII characters without spaces");
 
-/** Which machines are endpoints, where other columns than the usual ones say so. Both tiers have this section. */
+/** The `[endpoints]` section of both tiers. It says which machines are endpoints if a table has non-default columns. */
 export const endpointsConfigSchema = z.strictObject({
   address_column: z
     .string()

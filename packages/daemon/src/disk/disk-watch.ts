@@ -1,8 +1,11 @@
 /**
- * Keeps an agent answering while its disk takes no writes, names the disk, and resumes when it works again.
+ * Watches the disk of the data directory. While the disk is unwritable, the agent rejects writes but keeps serving
+ * lookups, and this class reports the problem and probes the disk with a test write every second. After a full disk,
+ * writes simply resume. After any other error (the state `doubtful`), a sync may have lost data, so the process exits
+ * once the disk works again, and its supervisor restarts it.
  *
- *   good ──no room──────────────────────────► full ─────── a probe passes ──► good
- *     └───any other error, or no writes at the start ──► doubtful ── probes pass ──► the process ends, and starts again
+ *   good ──no space─────────────────────────────────► full ────── a probe succeeds ──► good
+ *     └───any other error, or unwritable at startup ──► doubtful ── probes succeed ────► the process exits
  */
 import { AppError } from "@patina/base";
 import { type DataDir, looksWritable, whyUnwritable } from "@patina/data-dir";
@@ -15,9 +18,12 @@ export interface DiskWatchOptions {
   readonly onFatal: (error: AppError) => void;
 }
 
-/** An agent without writes would not notice the disk, so it looks at the free space this often. */
+/**
+ * How often a healthy disk's free space is checked. An agent that writes nothing would not notice a full disk
+ * otherwise.
+ */
 const GLANCE_EVERY_SECONDS = 5;
-/** A restart interrupts answers, so the disk must pass this many probes in a row, one a second. */
+/** A restart interrupts lookups, so the disk must first pass this many probes in a row, one per second. */
 const PROBES_BEFORE_RESTART = 5;
 
 const REMEDY = "Free space on that disk, or make it writable";
@@ -36,7 +42,7 @@ export class DiskWatch {
     this.#stopLooking = everySecondsAlone(1, async () => this.#look());
   }
 
-  /** The finding in words. */
+  /** The text of the finding `unwritable-disk`, or undefined while the disk works. */
   get fault(): string | undefined {
     const { dataDir, store } = this.#options;
     const { trouble, failure } = store.disk;
@@ -70,7 +76,10 @@ export class DiskWatch {
   }
 }
 
-/** The error for a write that certainly did not run. Released clients take such a write to another agent only with this code. */
+/**
+ * Returns the error for a write that was certainly not applied because of the disk, or undefined if the disk works. The
+ * code must be `not-ready`, because released clients retry such a write at another agent only for that code.
+ */
 export function diskRefusal(dir: string, { trouble, failure }: SqliteStore["disk"]): AppError | undefined {
   if (trouble === undefined) return undefined;
   const what = trouble === "full" ? "is full" : `has failed (${failure?.message})`;

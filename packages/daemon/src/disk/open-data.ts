@@ -1,4 +1,9 @@
-/** Opens the data directory of a starting agent: restores it if necessary, locks it, and copes with a disk that takes no writes. */
+/**
+ * Prepares the data directory of a starting agent, before its database is opened. It restores a checkpoint if
+ * necessary, rejects a database that belongs elsewhere, and locks the directory. SQLite cannot open a database on an
+ * unwritable disk, so in that case the agent gets a temporary copy of the database (`standIn`), from which it can still
+ * serve reads.
+ */
 import { AppError } from "@patina/base";
 import { DataDir, StandIn } from "@patina/data-dir";
 import { AgentStore, refuseForeignDatabase, removeLeftovers, removeUntaken, restoreIfNecessary } from "@patina/backup";
@@ -26,7 +31,7 @@ export async function openData(
     databasePath: copy?.databasePath,
     generationAtSeeds: async () => askGeneration(config.gossip.seeds, config.cluster.name, credentials),
   });
-  // A restore that has succeeded shows that the disk works again, and that the copy's generation has ended.
+  // If the generation has changed, a restore has just succeeded. The disk then works again, and the copy is outdated.
   const standIn = copy !== undefined && generationIn(copy.databasePath) === generation ? copy : undefined;
   await refuseForeignDatabase(config, credentials, objects, standIn?.databasePath);
   const dataDir = new DataDir(config.node_dir, systemNow().wallMs, credentials?.self.node, standIn?.databasePath);
@@ -37,7 +42,10 @@ export async function openData(
   return { agentStore, objects, generation, atStart, dataDir, standIn };
 }
 
-/** Call it before the first write. A copy must issue no version, since the disk would not remember it. */
+/**
+ * Call this before the first write. It normally moves the write-ahead log into the database file. For a temporary copy
+ * it disables writes instead, because the real database would later issue the same version numbers again.
+ */
 export function prepareForWrites(store: SqliteStore, standIn: StandIn | undefined): void {
   if (standIn !== undefined) return store.disk.giveUp(new AppError("store-failed", standIn.reason));
   try {

@@ -1,4 +1,8 @@
-/** Writes and reads the cluster's record of who did what. A record that takes no write never keeps an operator from acting. */
+/**
+ * Writes and reads the cluster's event log, the replicated record of who did what, which `patina events` shows. An
+ * event has one row for the start of an action, such as a drain, and one for its outcome. A failure to record an event
+ * never keeps an operator from acting. `EventsPort` documents the methods that routes call.
+ */
 import { createHash } from "node:crypto";
 import type { Actor, Deed, DeedEnd, EventsPort } from "@patina/api";
 import { messageOf, type RowWrite } from "@patina/base";
@@ -16,15 +20,22 @@ import { newDbId, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
 
-/** An agent that has restarted alone holds its writes back. The event stays in that queue, and the work goes on. */
+/**
+ * How long an action waits for its event to be written. An agent that has restarted without peers defers its writes;
+ * the event then stays queued, and the action goes ahead.
+ */
 const WRITTEN_WITHIN_MS = 1000;
-/** A program that sends one id for ever still gets a new event after this time. */
+/** Requests with the same operation id share one event for at most this long, in case a client never changes the id. */
 const OPERATION_MS_MAX = 24 * 3_600_000;
+/** `count` adds up a caller's rows in one event for this long. */
 const COUNTED_FOR_MS = 60_000;
-/** The oldest count is given up, and its caller's next rows begin a new event. */
+/**
+ * The most running totals that are kept. Beyond this, the oldest is dropped, and its caller's next rows start a new
+ * event.
+ */
 const COUNTS_MAX = 1000;
 
-/** What agents do by themselves. */
+/** The actor of the actions that agents take automatically. */
 export const PATINA: Actor = { caller: { name: "patina" } };
 
 interface Count {
@@ -88,14 +99,20 @@ export class EventRecord implements EventsPort {
     await this.#try(count.start, { outcome: "done", detail: `${count.rows} rows` }, true);
   }
 
-  /** For an event whose key and time are known, such as a restore that this agent has followed. Never throws. */
+  /**
+   * Records a finished event whose key and time are already known, such as a restore that this agent has applied. Never
+   * throws.
+   */
   async keep(start: Omit<EventStart, "agent">, detail: string): Promise<void> {
     await this.#try({ ...start, agent: this.#agent }, { outcome: "done", detail });
   }
 
   readonly #read: Parameters<typeof readEvents>[0] = (sql, params) => this.#driver.store.read(sql, params);
 
-  /** The key includes the caller, so that nobody can end or replace another's event. */
+  /**
+   * Builds the start of an event. Requests of one operation get the same key, and so share the event. The key includes
+   * the caller's name, so that no caller can finish or replace another caller's event.
+   */
   #startOf({ caller, from, operation }: Actor, { action, subject }: Deed): EventStart {
     const told = new URLSearchParams(operation);
     const [by, atMs] = [caller?.name ?? "anonymous", systemNow().wallMs];
@@ -118,6 +135,7 @@ export class EventRecord implements EventsPort {
   async #write(start: EventStart, end: DeedEnd | undefined, replacesEnd = false): Promise<void> {
     const known = readEvent(this.#read, start.key);
     const rows: RowWrite[] = known === undefined ? [...surplusEvents(this.#read), eventStartRow(start)] : [];
+    // A failure can be replaced by the outcome of a retry. A success is final, unless a running total is updated.
     if (end !== undefined && (replacesEnd || known?.end?.outcome !== "done"))
       rows.push(eventEndRow(start.key, { ...end, atMs: systemNow().wallMs }));
     const outcome = rows.length === 0 ? undefined : await this.#driver.write({ kind: "rows", rows });

@@ -1,17 +1,22 @@
-/** Decides which deletions of a transaction are worth an event. */
+/**
+ * Decides whether a client's transaction has deleted enough rows to be recorded in the cluster's event log. Deleting a
+ * few machines is routine, but after a mass deletion an operator needs to know who made it, and when.
+ */
 import type { ChangedRow } from "@patina/base";
 
-/** A transaction that deletes so many rows of one table is recorded. */
+/** A transaction is recorded if it deletes at least this many rows of one table. */
 export const LARGE_DELETION_ROWS = 100;
-/** So is one that deletes this many rows of one app, and leaves it none. */
+/** A transaction is also recorded if it deletes at least this many rows of one app, and the app has no rows left. */
 export const LAST_ROWS_OF_APP = 10;
 const APPS_NAMED_MAX = 5;
 
 export interface Deletion {
+  /** The table, followed by the affected apps if there are only a few, such as `machines of blog, shop`. */
   readonly subject: string;
   readonly rows: number;
 }
 
+/** Returns one entry for each table with a large deletion. `hasRows` must reflect the state after the transaction. */
 export function largeDeletions(
   changed: readonly ChangedRow[],
   hasRows: (table: string, app: string) => boolean,

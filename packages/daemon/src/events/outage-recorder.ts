@@ -1,16 +1,24 @@
-/** Records which workers or regions go down and return. One agent of a cluster does that, and a failed write is made up for by a later one. */
+/**
+ * Records when workers or regions become unreachable and when they return, so that operators can review outages later.
+ * Only one agent of a cluster, its coordinator, writes these records. Each check compares the stored records with what
+ * the agent observes now, so a later check makes up for a failed write.
+ */
 import { messageOf } from "@patina/base";
 import { type Outage, OutagePace, outageWrites, type Sight } from "@patina/endpoints";
 import { MEMBERS_TABLE_NAME, outageDeletion, type OutageKind, outageRow, readOutages } from "@patina/database";
 import { everySecondsAlone, newDbId } from "@patina/system";
 import type { Daemon } from "../daemon.js";
 
-/** Those that fail within this time are noticed together. */
+/** The interval between checks. Workers or regions that fail within one interval are noticed together. */
 const LOOK_EVERY_SECONDS = 2;
 
-/** `look` returns undefined unless this agent is in charge. */
+/**
+ * Records outages until the agent stops. `observe` returns what is currently down, or undefined if this agent is not
+ * the coordinator.
+ */
 export function recordOutages(daemon: Daemon, kind: OutageKind, look: () => Sight | undefined): void {
   const pace = new OutagePace();
+  // The stored records are cached until their table changes.
   let records: Outage[] | undefined;
   daemon.onEvent((event) => {
     if (event.kind === "changed" && event.rows.some(({ table }) => table === MEMBERS_TABLE_NAME)) records = undefined;

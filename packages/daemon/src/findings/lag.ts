@@ -1,16 +1,21 @@
-/** Says in words why changes do not arrive at this agent: as a finding, and in the two cases that make it unready. */
+/**
+ * Explains to an operator why replicated changes are not reaching this agent. Members exchange changes over TCP streams
+ * and probes over UDP datagrams, so the kind of traffic that still arrives points to the cause. The `…Fault` functions
+ * return the texts of findings for `patina status`. The `why…` functions cover the two cases in which the agent also
+ * reports itself as not ready.
+ */
 import type { Freshness } from "@patina/replication";
 import type { NodeId, Now } from "@patina/base";
 import { defaultMembershipConfig, type Member } from "@patina/membership";
 
-/** What an agent knows about the ways to its members. */
+/** What an agent currently knows about its connections to the other members. */
 export interface Ways {
   readonly self: NodeId;
   readonly freshness: Freshness;
   readonly members: readonly Member[];
   /** Members with an open stream. */
   readonly reachable: readonly NodeId[];
-  /** Members whose own datagrams do not arrive. */
+  /** Members from which no datagrams are arriving directly. */
   readonly unheard: readonly NodeId[];
   /** Whether the host at this address accepts connections. */
   readonly accepts: (address: string) => boolean;
@@ -18,7 +23,7 @@ export interface Ways {
   readonly now: Now;
 }
 
-/** Members that a finding names for each cause. */
+/** The most members that a finding names for each cause. */
 const NAMED_MAX = 5;
 
 const CAUSES = {
@@ -28,7 +33,10 @@ const CAUSES = {
   nothing: "nothing arrives: check their hosts and the network, or remove them if they are permanently gone",
 } as const;
 
-/** Names the members whose changes have stopped arriving, with what does arrive from them. */
+/**
+ * The finding `stalled-replication`. It names the members whose changes have stopped arriving, grouped by the likely
+ * cause.
+ */
 export function stalledFault(ways: Ways): string | undefined {
   const { freshness, members, reachable, unheard, accepts, now } = ways;
   if (freshness.stalled.length === 0) return undefined;
@@ -47,7 +55,10 @@ export function stalledFault(ways: Ways): string | undefined {
   return `replication from some members has made no progress, so ${what} may be up to ${secondsSince(sinceMs, now)} s old. ${parts.join(". ")}`;
 }
 
-/** Streams keep these members alive for now, but the next broken stream would have them declared dead. */
+/**
+ * The finding `blocked-datagrams`. These members count as alive only because of their streams, and would be declared
+ * dead as soon as a stream broke.
+ */
 export function datagramFault(ways: Ways): string | undefined {
   const nodes = ways.unheard.filter((node) => ways.reachable.includes(node) && !ways.freshness.late.has(node));
   if (nodes.length === 0) return undefined;
@@ -55,8 +66,8 @@ export function datagramFault(ways: Ways): string | undefined {
 }
 
 /**
- * An agent without a stream to any live member is not ready, so that a load balancer prefers the others. The fault may affect all of
- * them, so the first by node id stays ready.
+ * An agent that has no stream to any live member is not ready, so that a load balancer prefers other agents. The same
+ * fault may affect every agent, so the agent with the lowest node id stays ready, and clients still have one to use.
  */
 export function whyCutOff({ self, freshness, members, reachable, now }: Ways): string[] {
   if (!freshness.isStuck || reachable.length > 0) return [];
@@ -73,7 +84,7 @@ export interface Start {
   readonly hasSeeds: boolean;
 }
 
-/** Members ignore datagrams of a start that is numbered ahead of their clocks, so this agent hears from no one. */
+/** If an agent's start number is ahead of the other members' clocks, they ignore its datagrams, and it cannot join. */
 export function whyUnbelieved({ members, now }: Pick<Ways, "members" | "now">, { boot, hasSeeds }: Start): string[] {
   const aheadMs = boot - now.wallMs;
   if (!hasSeeds || aheadMs <= defaultMembershipConfig.bootAheadMs) return [];

@@ -1,6 +1,8 @@
 /**
- * Keeps the findings that an agent reports about itself. They leave it ready, so nobody would notice them until it is too late.
- * Each one is logged when it appears, and shown in `/readyz` and the metrics while it lasts.
+ * Collects the findings that an agent reports about itself, such as failing checkpoints or a seed that never responds.
+ * These problems leave the agent ready, so they would otherwise go unnoticed until it is too late. Components register
+ * a check for each finding, and all checks run once a second. A finding is logged when it appears, and is shown in
+ * `/readyz` and the metrics while it lasts.
  */
 import { originNode, usableApi } from "@patina/base";
 import type { FindingName } from "@patina/health";
@@ -14,24 +16,26 @@ import { datagramFault, stalledFault } from "./lag.js";
 import { waysOf } from "./ways.js";
 import { SharedAddress } from "./shared-address.js";
 
+/** Checks for one finding. Returns its message, or undefined if the problem does not exist. */
 export type FindingText = () => string | undefined;
 
 export interface ReportedFindingsOptions {
+  /** This agent's advertised gossip address. */
   readonly self: string;
   readonly members: () => readonly Member[];
   /** Seeds that have not answered since the start. */
   readonly silentSeeds: () => readonly string[];
-  /** Other findings in words; undefined without one. A tier can add further ones with `watch`. */
+  /** The checks for other findings, by name. A tier can add more with `watch`. */
   readonly others: Partial<Record<FindingName, FindingText>>;
   readonly log: Pick<Logger, "warn" | "info">;
   readonly monotonicMs?: () => number;
 }
 
-/** Agents of a new region are started one after the other. */
+/** Unresponsive seeds are reported only after this time, because the agents of a new region start one after another. */
 const SEEDS_SILENT_AFTER_MS = 30_000;
-/** An agent that catches up after its start is busy for a moment. */
+/** Overload is reported only after this time, because an agent is briefly busy while it catches up after its start. */
 const OVERLOADED_AFTER_SECONDS = 30;
-/** A member that has just died is declared dead sooner. */
+/** Missing datagrams are reported only after this time, by which a member that has simply died is declared dead. */
 const NO_DATAGRAMS_AFTER_SECONDS = 20;
 
 export class ReportedFindings {
@@ -42,6 +46,7 @@ export class ReportedFindings {
   readonly #sharedAddress = new SharedAddress();
   readonly #texts: Map<FindingName, FindingText>;
   #found: ReadonlyMap<FindingName, string> = new Map();
+  /** `#found` plus the findings that `checkOne` has added since the last `checkAll`, and that are not logged yet. */
   #early: ReadonlyMap<FindingName, string> | undefined;
 
   constructor(options: ReportedFindingsOptions) {
@@ -54,12 +59,16 @@ export class ReportedFindings {
     this.#stopLooking = everySeconds(1, () => this.look());
   }
 
-  /** The present findings, in words. */
+  /** The messages of the current findings, by name. */
   get found(): ReadonlyMap<FindingName, string> {
     return this.#early ?? this.#found;
   }
 
-  /** A fault that every restart causes for a moment counts only after so many seconds. They are counted in looks, which a stall delays. */
+  /**
+   * Registers a check. Its finding is reported only after it has lasted for `afterSeconds`, which hides problems that
+   * every restart causes briefly. The seconds are counted as checks, so time in which the process was stalled does not
+   * count.
+   */
   watch(fault: FindingName, text: FindingText, afterSeconds = 0): void {
     let looks = 0;
     this.#texts.set(fault, () => {
@@ -69,7 +78,7 @@ export class ReportedFindings {
     });
   }
 
-  /** Runs every second. */
+  /** Runs all checks, and logs the findings that have appeared or cleared. It is called every second. */
   look(): void {
     const { log } = this.#options;
     const found = new Map<FindingName, string>();
@@ -82,7 +91,7 @@ export class ReportedFindings {
     [this.#found, this.#early] = [found, undefined];
   }
 
-  /** For a fault that must show at the moment of its cause. `look` logs it. */
+  /** Runs one check immediately, for a finding that must be visible without delay. The next `checkAll` logs it. */
   lookAt(fault: FindingName): void {
     const text = this.#texts.get(fault)?.();
     if (text !== undefined) this.#early = new Map([...this.found, [fault, text]]);
@@ -108,7 +117,7 @@ export class ReportedFindings {
   }
 }
 
-/** Watches a running agent. */
+/** Creates the findings of a running agent, with the checks of its replication and its checkpoints. */
 export function watchFindings(
   {
     gossip,

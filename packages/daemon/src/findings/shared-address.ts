@@ -1,30 +1,39 @@
 /**
- * Finds another running agent that advertises this agent's address, as happens when a configuration file is copied to several hosts.
- * Members then reach only one of the two, and keep declaring the other one dead.
+ * Detects another running agent that advertises this agent's gossip address, as happens when a configuration file is
+ * copied to several hosts. Members then reach only one of the two agents, and keep declaring the other dead. The result
+ * is reported as the finding `shared-address`.
  */
 import type { Member } from "@patina/membership";
 
+/** What this agent has observed about one other member that advertises the same address. */
 interface Sharing {
-  /** From its first record here. */
+  /**
+   * The member's incarnation and start number (`boot`) when it was first seen. Only a running agent raises them: the
+   * incarnation to refute a claim that it is dead, and the start number when it restarts.
+   */
   readonly incarnation: number;
   readonly boot: number;
-  /** Since when it is not declared dead. */
+  /** Since when the member has been `alive` or `suspect` without interruption. */
   presentSinceMs: number | undefined;
   lastPresentMs: number;
   isRunning: boolean;
 }
 
-/** A member that does not run is declared dead before, even in a large cluster without confirmations. */
+/**
+ * A member that stays present for this long must be running. A stopped member is declared dead sooner, even in a large
+ * cluster in which nobody confirms the suspicion.
+ */
 const PRESENT_FOR_MS = 180_000;
-/** Until then, a member that is declared dead may just have been refuted once more. */
+/** A running member is still reported for this long after it was declared dead, because it may refute that again. */
 const GONE_AFTER_MS = 60_000;
 
 export class SharedAddress {
   readonly #sharing = new Map<string, Sharing>();
 
   /**
-   * The members that share this address. An agent that was replaced on the same host leaves an old record behind, which is soon declared
-   * dead for good. A running agent refutes that, or sends enough signs of life to stay suspected.
+   * Returns the running members that advertise the address `self`. An equal address is not enough: an agent that was
+   * replaced on the same host leaves an old entry behind, which is soon declared dead permanently. A running agent
+   * refutes that, or sends enough signs of life to remain merely suspected.
    */
   look(self: string, members: readonly Member[], nowMs: number): readonly Member[] {
     const same = members.filter(({ address }) => address === self);

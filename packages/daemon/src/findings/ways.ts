@@ -1,4 +1,7 @@
-/** Collects from a running agent what `lag.ts` judges. */
+/**
+ * Takes a snapshot of a running agent's connections to the other members of its cluster. The functions in `lag.ts` use
+ * the snapshot to explain why replication has stalled, and can therefore be tested without a running agent.
+ */
 import type { NodeId } from "@patina/base";
 import { systemNow } from "@patina/system";
 import type { AgentDriver } from "../agent-driver.js";

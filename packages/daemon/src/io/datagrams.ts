@@ -1,4 +1,8 @@
-/** The UDP socket of membership, which also seals and opens datagrams. */
+/**
+ * The UDP socket over which the membership protocol sends its probes. It runs in the membership thread, and resolves
+ * members' host names through a cache. In a secured cluster, it also _seals_ (encrypts and authenticates) each outgoing
+ * datagram, and rejects incoming datagrams without a valid seal.
+ */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import type { Keyring } from "@patina/security";
@@ -27,7 +31,8 @@ export class Datagrams {
     this.#events = events;
     this.#sealer = sealer;
     socket.on("message", (bytes, from) => this.#receive(from, bytes));
-    // A send to a closed port is reported here. Membership detects the dead peer by its silence.
+    // Sending to a closed port causes an error here. It is ignored, because membership notices that the peer does not
+    // respond.
     socket.on("error", () => undefined);
   }
 
@@ -49,11 +54,12 @@ export class Datagrams {
 
   send(to: string, bytes: Uint8Array): void {
     const address = addressIn(to);
-    if (address === undefined || address.port === 0) return; // No member has such an address; its silence tells membership.
+    // An invalid address is ignored. To membership, it looks like a member that does not respond.
+    if (address === undefined || address.port === 0) return;
     this.#names.resolve(address.host, (host) => this.#send(host, address.port, bytes));
   }
 
-  /** Calls `use` with the address from which a member of this name sends, once its name is resolved. */
+  /** Resolves a member's `HOST:PORT`, and calls `use` with the `IP:PORT` from which its datagrams would arrive. */
   resolve(name: string, use: (from: string) => void): void {
     const address = addressIn(name);
     if (address === undefined) return;
@@ -73,11 +79,14 @@ export class Datagrams {
     this.#sealer?.replaceKeys(keyring);
   }
 
+  /** Rejects all further datagrams of these revoked members. */
   shutOut(nodes: readonly string[]): void {
     this.#sealer?.shutOut(nodes);
   }
 
-  /** Sends the queued datagrams first: the last one tells the cluster that this member leaves. */
+  /**
+   * Closes the socket once the queued datagrams are sent, because the last one announces that this member is leaving.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#sending > 0) await new Promise<void>((resolve) => (this.#onSent = resolve));

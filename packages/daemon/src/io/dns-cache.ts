@@ -1,18 +1,19 @@
 /**
- * Caches the addresses of host names, so that an outage of the DNS does not silence a healthy cluster. A stale name is looked
- * up in the background, and its last address is used meanwhile.
+ * Caches the IP addresses of members' host names for the membership socket, so that a DNS outage does not make a
+ * healthy cluster look dead. A stale name is looked up in the background, and its last address is used meanwhile.
  *
- * The cache is bounded, and so are concurrent lookups, which share a small thread pool with file access, and datagrams that
- * wait for a first answer.
+ * There are limits on the size of the cache, on the datagrams that wait for a name's first lookup, and on concurrent
+ * lookups, which share a small thread pool with file access.
  *
- * A member whose name has both families may listen at only one. Its datagrams go to both, until it has sent from one of them.
+ * A member whose name has both an IPv4 and an IPv6 address may listen at only one of them. Datagrams are sent to both
+ * addresses until the member has sent a datagram from one.
  */
 import { type LookupOneOptions, V4MAPPED } from "node:dns";
 import { lookup as systemLookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { sourceTowards } from "@patina/system";
 
-/** `both` is an IPv6 socket that listens at every address. */
+/** The IP version of a socket. `both` means an IPv6 socket that listens at every address, including IPv4 addresses. */
 export type Family = 4 | 6 | "both";
 
 /** `done` gets at most one address of each family, and none when there is no answer. */
@@ -27,13 +28,15 @@ export interface DnsCacheOptions {
 
 interface Known {
   addresses: readonly string[];
+  /** When the last lookup finished. */
   askedMs: number;
+  /** Whether a lookup is in progress. */
   isAsked: boolean;
   readonly waiting: ((address: string) => void)[];
 }
 
 const FRESH_MS = 30_000;
-/** After a failed lookup. */
+/** How soon a name without any known address is looked up again. */
 const RETRY_MS = 2000;
 const NAMES_MAX = 4096;
 const LOOKUPS_MAX = 2;
@@ -63,13 +66,14 @@ export class DnsCache {
     else if (known.isAsked && known.waiting.length < WAITING_MAX) known.waiting.push(use);
   }
 
-  /** `address` is in the socket's form. */
+  /** Notes that a datagram has arrived from `address`, written as the socket reports it (IPv4 as `::ffff:a.b.c.d`). */
   noteHeard(address: string): void {
     if (this.#options.family !== "both") return;
     if (this.#heardMs.size >= NAMES_MAX && !this.#heardMs.has(address)) this.#heardMs.clear();
     this.#heardMs.set(address, this.#options.monotonicMs());
   }
 
+  /** Returns the address from which a datagram has arrived recently, or else all the name's addresses. */
   #chosen({ addresses }: Known): readonly string[] {
     if (addresses.length < 2) return addresses;
     const sinceMs = this.#options.monotonicMs() - FRESH_MS;
@@ -109,11 +113,14 @@ const lookUp: Lookup = (host, family, done) => {
   void (async () => done(...(await addressesFor(host, family))))();
 };
 
-/** Empty without an answer. Membership detects such a host by its silence. */
+/**
+ * Returns an empty list if the lookup fails. To membership, the host then looks like a member that does not respond.
+ */
 async function addressesFor(host: string, family: Family): Promise<string[]> {
   if (family !== "both") return firstAddress(host, { family, ...(family === 6 ? { hints: V4MAPPED } : {}) });
   const routed: string[] = [];
-  // Each family has its own question, since /etc/hosts may answer with a name's first line alone.
+  // Each family is looked up separately, because a combined lookup may return only the name's first line in /etc/hosts.
+  // Addresses to which this host has no route are left out.
   for (const one of [4, 6])
     for (const ip of await firstAddress(host, { family: one }))
       if ((await sourceTowards(ip)) !== undefined) routed.push(ip);

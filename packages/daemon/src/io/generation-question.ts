@@ -1,4 +1,8 @@
-/** Asks running members for their cluster's generation, on their gossip port. A new agent needs it before it can open its database. */
+/**
+ * Asks running members which generation their cluster is in, with an HTTP request to their gossip port. The generation
+ * is a number that increases with each restore of the cluster, and members reject data from older generations. A new
+ * agent therefore needs the number before it can create its database. `streams.ts` serves the request.
+ */
 import { request } from "node:http";
 import { connect, type Socket } from "node:net";
 import type { ClusterId } from "@patina/base";
@@ -6,11 +10,11 @@ import { type Credentials, MemberTls } from "@patina/security";
 import { parseAddress } from "@patina/system";
 
 export const GENERATION_PATH = "/generation";
-/** `CLUSTER GENERATION`. */
+/** The response header, whose value has the form `CLUSTER GENERATION`. */
 export const GENERATION_HEADER = "patina-generation";
 
 const ANSWER_WITHIN_MS = 5000;
-/** Further seeds are not asked. */
+/** The most seeds that are asked. */
 const ASKED_MAX = 16;
 
 interface Question {
@@ -23,7 +27,10 @@ export function generationHeaderOf({ name, generation }: ClusterId): string {
   return `${name} ${generation}`;
 }
 
-/** The latest generation that any of them is in, since one may have missed a rollback. Undefined if none answers. Never throws. */
+/**
+ * Returns the highest generation that any of these members reports, because some may have missed a restore. Returns
+ * undefined if no member responds, and never throws.
+ */
 export async function askGeneration(
   addresses: readonly string[],
   cluster: string,
@@ -34,7 +41,7 @@ export async function askGeneration(
   const asking = addresses.slice(0, ASKED_MAX).map(async (address) => {
     const dial = (): Socket =>
       tls?.dial({ ...parseAddress(address), node: undefined }) ?? connect(parseAddress(address));
-    // An unusable seed has a finding of its own.
+    // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
     return generationAt({ cluster, dial, signal }).catch(() => undefined);
   });
   const told = (await Promise.all(asking)).filter((generation) => generation !== undefined);
@@ -46,7 +53,7 @@ async function generationAt(question: Question): Promise<number | undefined> {
   return name === question.cluster ? Number(generation) : undefined;
 }
 
-/** Throws if nothing answers. */
+/** Sends the request, and returns the response's generation header. Throws if the member does not respond. */
 async function headerAt({ dial, signal }: Question): Promise<string | undefined> {
   const socket = dial();
   return new Promise<string | undefined>((resolve, reject) => {

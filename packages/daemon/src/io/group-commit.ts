@@ -1,8 +1,12 @@
-/** Gathers the writes that arrive until the agent can commit into groups that share a transaction, and gives each caller its outcome. */
+/**
+ * Batches local writes, so that many of them share one commit and one disk sync. Writes are queued until the agent can
+ * commit, and are then passed to it as a group. Each write gets a number, its _ticket_, by which `AgentDriver` later
+ * returns the outcome to the right caller.
+ */
 import type { Ticketed } from "@patina/replication";
 import { AppError, type Write, type WriteOutcome } from "@patina/base";
 
-/** Further writes are refused: the disk is slower than the callers. */
+/** The most writes that can wait. If clients write faster than the disk can commit, further writes are rejected. */
 const WRITES_QUEUED_MAX = 4096;
 /** Writes per transaction: enough to share one disk sync, and few enough not to block the thread. */
 const WRITES_PER_GROUP = 256;
@@ -16,8 +20,9 @@ export class GroupCommit {
   #isCommitScheduled = false;
 
   /**
-   * Each write that `commit` gets must be settled, at once or later. A group is formed only when `inTurn` runs its step, or the writes
-   * that arrive while it waits would each need a sync of their own.
+   * The owner must call `settle` for each write that `commit` receives, immediately or later. `inTurn` queues a step
+   * behind the agent's other inputs. The group is formed only when that step runs, so that writes which arrive during
+   * the wait do not each need their own sync.
    */
   constructor(commit: (writes: readonly Ticketed[]) => void, inTurn: (step: () => void) => void) {
     this.#inTurn = inTurn;
@@ -35,7 +40,7 @@ export class GroupCommit {
     return outcome;
   }
 
-  /** For a write that joins no group. */
+  /** Creates a ticket and the promise of its outcome. It is public for writes that are committed outside a group. */
   newTicket(): { ticket: number; outcome: Promise<WriteOutcome> } {
     const ticket = ++this.#tickets;
     return { ticket, outcome: new Promise((resolve) => this.#waiting.set(ticket, resolve)) };

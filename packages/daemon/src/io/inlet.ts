@@ -1,17 +1,18 @@
 /**
- * The one queue before the agent's steps: frames, timers and groups of writes. A step runs at once, unless earlier steps have just used up
- * their slice of the main thread, or another thread needs the database alone. Then steps wait here in order, and the main thread goes on
- * answering. If they waited inside SQLite, the whole thread would block.
+ * The queue through which all replication work reaches the agent: received frames, timers and groups of writes. Each
+ * piece of work is a _step_. A step normally runs immediately. It waits here, in order, if earlier steps have just used
+ * up their time slice, or if another thread needs exclusive access to the database. The main thread keeps serving
+ * requests meanwhile, whereas a step that waited for a lock inside SQLite would block the whole thread.
  */
 import { AppError } from "@patina/base";
 import { giveWay, monotonicMs, SLICE_MS } from "@patina/system";
 
-/** Beyond either limit, waiting steps run without giving way, and work that has the database alone is asked to end. */
+/** At either limit the queue is full. Steps then run without yielding, and exclusive work is asked to stop. */
 const WAITING_MAX = { steps: 10_000, bytes: 64 << 20 };
 
 interface Step {
   readonly run: () => void;
-  /** Of the frame that it holds in memory. */
+  /** The size of the frame that this step keeps in memory while it waits. */
   readonly bytes: number;
 }
 
@@ -19,20 +20,21 @@ export class Inlet {
   readonly #nowMs: () => number;
   readonly #waiting: Step[] = [];
   #waitingBytes = 0;
-  /** Since steps last gave way. */
+  /** The time that steps have run since they last yielded to the event loop. */
   #workedMs = 0;
   #isGivingWay = false;
   #isRunning = false;
   #isDrained = false;
+  /** Aborts the exclusive work that is running. Undefined if there is none. */
   #holder: AbortController | undefined;
-  /** With those that still wait for their turn. */
+  /** The number of unfinished calls of `runExclusively`, including those that are still queued. */
   #holds = 0;
 
   constructor(nowMs = monotonicMs) {
     this.#nowMs = nowMs;
   }
 
-  /** Other work has the database alone, or will have it before a step that is given now. */
+  /** Whether a step that is enqueued now would have to wait for work with exclusive access to the database. */
   get isHeld(): boolean {
     return this.#holds > 0;
   }
@@ -45,8 +47,8 @@ export class Inlet {
   }
 
   /**
-   * Begins `work` after the steps that wait now, and lets all later ones wait until it has ended. `full` aborts when too many wait, and
-   * the work must then end without delay.
+   * Starts `work` after the steps that are already queued, and makes all later steps wait until it has finished. The
+   * signal `full` aborts if the queue fills up, and the work must then stop without delay.
    */
   async alone<T>(work: (full: AbortSignal) => Promise<T>): Promise<T> {
     const holder = new AbortController();
@@ -66,7 +68,7 @@ export class Inlet {
     }
   }
 
-  /** For a stop: runs all waiting steps now, and later ones at once. */
+  /** Runs all waiting steps now, and later steps without any wait. It is called when the agent stops. */
   drain(): void {
     this.#isDrained = true;
     this.#runWaiting();
@@ -80,7 +82,7 @@ export class Inlet {
     return this.#isDrained || (this.#holder === undefined && (!this.#isGivingWay || this.#isFull));
   }
 
-  /** A step that gives another step is finished first. */
+  /** Runs steps for as long as that is allowed. If a step enqueues another step, the first step finishes first. */
   #runWaiting(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
@@ -106,7 +108,10 @@ export class Inlet {
   }
 }
 
-/** For work of another thread that cannot be interrupted: the steps go on without it once too many wait. */
+/**
+ * Waits until `work` finishes or the queue is full. Use it for exclusive work in another thread that cannot be
+ * interrupted: once too many steps are waiting, they resume although the work is still running.
+ */
 export async function untilFull(work: Promise<unknown>, full: AbortSignal): Promise<void> {
   const overflow = new Promise((resolve) =>
     full.aborted ? resolve(undefined) : full.addEventListener("abort", resolve),

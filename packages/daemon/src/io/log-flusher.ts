@@ -1,18 +1,23 @@
 /**
- * Syncs the store's write-ahead log in a background thread. A slow disk then delays replication, and no answer from memory.
- * Whenever that fails, the store syncs the log itself, and so finds and reports the fault.
+ * Syncs the database's write-ahead log to disk in a background thread, just before a replication step that would
+ * otherwise do so in the main thread. A slow disk then delays only replication, and not the lookups that are served
+ * from memory. If the background sync fails, the database syncs the log itself, and so detects and reports the fault.
  */
 import { type FileHandle, open } from "node:fs/promises";
 import type { SqliteStore } from "@patina/database";
 import { type Inlet, untilFull } from "./inlet.js";
 
+/** The database's side of a flush: it tells how far it has written, and is told how much of that is on disk. */
 type Flushed = Pick<SqliteStore, "writeMark" | "noteFlushed">;
 
 export class LogFlusher {
   readonly #store: Flushed;
-  /** Linux reports a failed write once to each file that was open then, so this one stays open. */
+  /** The log stays open, because Linux reports a failed write once to each descriptor that was open at the time. */
   readonly #file: Promise<FileHandle | undefined>;
-  /** After a failure, a sync that succeeds proves nothing about earlier pages. */
+  /**
+   * Becomes false permanently after a failure, because a later successful sync does not prove that earlier pages are on
+   * disk.
+   */
   #isUsable = true;
   #flushedMark: number | undefined;
 
@@ -21,7 +26,10 @@ export class LogFlusher {
     this.#file = open(walPath).catch(() => undefined);
   }
 
-  /** Runs `step` once the log is on disk. Other steps go on during a first pass. If they have written, they wait during a second one. */
+  /**
+   * Runs `step` once the log is on disk. Other steps keep running during a first sync. If they have written anything, a
+   * second sync follows, during which they wait.
+   */
   async flushBefore(step: () => void, inlet: Inlet): Promise<void> {
     await this.#flush();
     await inlet.alone(async (full) => {
@@ -30,7 +38,7 @@ export class LogFlusher {
     });
   }
 
-  /** Call it before the store closes. */
+  /** Must be called before the database is closed. */
   async close(): Promise<void> {
     this.#isUsable = false;
     await (await this.#file)?.close().catch(() => undefined);

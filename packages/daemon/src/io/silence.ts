@@ -1,14 +1,22 @@
 /**
- * Decides when a silent stream is pinged, and when it is closed: after so many pings without a single byte from the other end. TCP
- * alone would wait longer and longer between retries, and keep waiting after the path is back. Any byte counts, because on a slow
- * link the answer to a ping can wait minutes behind a large frame. A ping tells both ends that the stream works.
+ * Detects broken streams between members. `Streams` calls `tick` regularly for each stream, and learns whether to ping
+ * the stream, or to close it because several pings have brought no byte from the other end. TCP alone would wait longer
+ * and longer between retries, and would still be waiting after the network had recovered. Any received byte counts as a
+ * response, because on a slow link the reply to a ping can wait for minutes behind a large frame. One ping shows both
+ * ends that the stream works.
  */
 import type { Socket } from "node:net";
 
+/** A _unit_ is the time between two ticks, which is normally one second. */
 export interface SilenceLimits {
+  /** A stream is pinged after this many units without a received byte. */
   readonly silentUnits: number;
+  /** A stream is closed after this many unanswered pings. */
   readonly unansweredMax: number;
-  /** For all streams that nobody uses, together. A ping for each of them would be most of the work of an idle agent. */
+  /**
+   * The rate of pings for all idle streams together. Pinging each at the full rate would be most of an idle agent's
+   * work.
+   */
   readonly idlePingsPerUnit: number;
 }
 
@@ -17,19 +25,18 @@ type Counts = Pick<Socket, "bytesRead" | "bytesWritten">;
 export class Silence {
   readonly #transport: Counts;
   #last: Counts = { bytesRead: 0, bytesWritten: 0 };
-  /** Looks since the last byte in each direction. */
   #unread = 0;
   #unwritten = 0;
-  /** Something was sent after the last byte that arrived. */
+  /** True if something was sent after the last byte was received. */
   #isAwaiting = false;
-  /** Those looks without a byte that count towards closing. */
+  /** The ticks without a received byte that count towards closing. The count pauses while a ping is postponed. */
   #overdue = 0;
 
   constructor(transport: Counts) {
     this.#transport = transport;
   }
 
-  /** Call it once for each unit of time, with the number of all streams. */
+  /** Returns what to do with this stream now. Call it once per unit, with the agent's total number of streams. */
   look({ silentUnits, unansweredMax, idlePingsPerUnit }: SilenceLimits, streams: number): "ping" | "close" | undefined {
     const { bytesRead, bytesWritten } = this.#transport;
     const [hasRead, hasWritten] = [bytesRead !== this.#last.bytesRead, bytesWritten !== this.#last.bytesWritten];
@@ -37,10 +44,11 @@ export class Silence {
     this.#unread = hasRead ? 0 : this.#unread + 1;
     this.#unwritten = hasWritten ? 0 : this.#unwritten + 1;
     this.#isAwaiting = !hasRead && (this.#isAwaiting || hasWritten);
-    // Both ends may ping, so each has half of the work.
+    // Idle streams share the rate of pings. Both ends of a stream may ping, so this agent covers half of its streams.
     const mayRest = !this.#isAwaiting && this.#unread < streams / 2 / idlePingsPerUnit;
     this.#overdue = hasRead ? 0 : Math.min(this.#overdue + 1, mayRest ? silentUnits - 1 : Infinity);
     if (this.#overdue >= silentUnits * (unansweredMax + 1)) return "close";
+    // An end that only receives must ping too, because the sender would otherwise hear nothing and close the stream.
     const isOnlyReading = this.#unwritten >= silentUnits && this.#unread < silentUnits;
     return isOnlyReading || (this.#overdue > 0 && this.#overdue % silentUnits === 0) ? "ping" : undefined;
   }

@@ -1,4 +1,9 @@
-/** Streams between members: ordered frames over WebSockets, in plaintext or over mutually authenticated TLS. */
+/**
+ * Opens and accepts the _streams_ over which members replicate their changes. A stream is a WebSocket that carries
+ * frames in order, either in plaintext or over mutually authenticated TLS. `AgentDriver` refers to each stream by a
+ * string id, and receives its events through `StreamEvents`. The same port also answers plain HTTP requests for the
+ * time and for the cluster's generation.
+ */
 import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
 import { createServer as createSecureServer, type Server as SecureServer } from "node:https";
 import { connect, type Socket } from "node:net";
@@ -13,16 +18,20 @@ import { GENERATION_HEADER, GENERATION_PATH, generationHeaderOf } from "./genera
 import { Silence, type SilenceLimits } from "./silence.js";
 import { TIME_HEADER } from "./time-question.js";
 
-/** Larger than any frame: a batch of changes stays far below this, unless it is one very large change. */
+/**
+ * The limit is larger than any valid frame. A batch of changes stays far below it, unless it is one very large change.
+ */
 const FRAME_BYTES_MAX = 32 << 20;
-/** The other host's kernel accepts a connection, however busy that host is. */
+/** This timeout can be short, because the other host's kernel accepts a TCP connection however busy that host is. */
 const CONNECT_TIMEOUT_MS = 3000;
-/** A busy host needs long for the handshakes of dozens of members. Giving up would only add the work of a repetition. */
+/**
+ * This timeout is long, because a busy host may have dozens of handshakes to do, and a retry would only add to them.
+ */
 const HANDSHAKE_TIMEOUT_MS = 20_000;
-/** The status that tells a member of its own revocation. */
+/** The HTTP status that tells a connecting member that it has been revoked. */
 const REVOKED = 410;
 export interface PingLimits extends SilenceLimits {
-  /** Calls back once for each unit of time. */
+  /** Calls `tick` once per unit of time, until it is stopped. */
   readonly eachUnit: (look: () => void) => Stop;
 }
 
@@ -32,7 +41,7 @@ const defaultPings: PingLimits = {
   unansweredMax: 3,
   idlePingsPerUnit: 1,
 };
-/** More than the largest cluster opens. Further connections are closed at once. */
+/** The limit is higher than the largest cluster needs. Further connections are closed immediately. */
 const CONNECTIONS_MAX = 16_384;
 const FRAMES = {
   maxPayload: FRAME_BYTES_MAX,
@@ -42,7 +51,10 @@ const FRAMES = {
    * read can bring.
    */
   allowSynchronousEvents: false,
-  /** Short, because a member is dialed again only after its old stream is closed, and an unreachable one never confirms that. */
+  /**
+   * The timeout is short, because a member is dialled again only after its old stream has closed, and an unreachable
+   * member never confirms the close.
+   */
   closeTimeout: 1000,
 } as const;
 
@@ -54,13 +66,13 @@ export interface StreamEvents {
   readonly onOpened: (stream: string, direction: "in" | "out", node: NodeId | undefined) => void;
   readonly onFrame: (stream: string, bytes: Uint8Array) => void;
   readonly onFlushed: (stream: string, bytes: number) => void;
-  /** `isRefused`: nothing listens at the address. */
+  /** `isRefused` is true if nothing listens at the address. */
   readonly onClosed: (stream: string, reason: string, isRefused: boolean) => void;
-  /** One end refused the other's certificate, or found none. */
+  /** Is called if one end has rejected the other end's certificate, or has received no certificate. */
   readonly onRefused: (from: string, reason: string) => void;
-  /** The value of `TIME_HEADER`. */
+  /** Returns the value of `TIME_HEADER`, for a member that asks for the time. */
   readonly tellTime?: (() => string) | undefined;
-  /** The cluster whose generation a new agent is told. */
+  /** The cluster's name and generation, for a new agent that asks for the generation. */
   readonly cluster?: ClusterId;
 }
 
@@ -77,9 +89,9 @@ export class Streams {
   readonly #accepting = new Set<string>();
   readonly #stopPinging: Stop;
   #accepted = 0;
-  /** A member with a valid certificate has said that this node is revoked. */
+  /** True once a member with a valid certificate has responded that this node is revoked. */
   isShutOut = false;
-  /** An overloaded host pings so many times less often, and waits longer for the answers. */
+  /** The factor by which an overloaded host pings less often, and waits longer for the replies. */
   slowdown = 1;
   #units = 0;
 
@@ -118,8 +130,8 @@ export class Streams {
   }
 
   /**
-   * `node` is the member whose certificate is required; undefined accepts any member. An unusable address closes the stream,
-   * like an address without a listener.
+   * Opens a stream to `address`. The other end must have the certificate of `node`, or of any member if `node` is
+   * undefined. An invalid address is reported through `onClosed`, like an address at which nothing listens.
    */
   dial(stream: string, node: NodeId | undefined, address: string): void {
     try {
@@ -151,11 +163,14 @@ export class Streams {
     socket.on("open", () => this.#noteCertificate(socket, secured));
   }
 
-  /** Whether the host accepted the last connection to it. That takes only small packets, and no work of its agent. */
+  /**
+   * Whether the host accepted the last TCP connection to it. That needs only small packets, and no work by its agent.
+   */
   accepts(address: string): boolean {
     return this.#accepting.has(address);
   }
 
+  /** Records for `accepts` whether this socket connects, and applies the connect timeout. */
   #watch<T extends Socket>(address: string, socket: T): T {
     const onFailed = (): boolean => this.#accepting.delete(address);
     socket.once("close", onFailed).once("connect", () => {
@@ -177,8 +192,8 @@ export class Streams {
   }
 
   /**
-   * Applies to new streams. An open stream closes only when no authority in `credentials` has signed the other end's
-   * certificate.
+   * Uses these credentials for new streams. An open stream is closed only if none of the new CAs has signed the other
+   * end's certificate.
    */
   replaceCredentials(credentials: Credentials): void {
     const memberTls = this.#memberTls;
@@ -189,7 +204,10 @@ export class Streams {
     for (const [socket, certificate] of this.#certificates) if (!memberTls.isTrusted(certificate)) socket.close();
   }
 
-  /** Cuts the streams of these members at once: an orderly close would still take their frames. */
+  /**
+   * Terminates the streams of these revoked members immediately, because an orderly close would still accept their
+   * frames.
+   */
   shutOut(nodes: readonly NodeId[]): void {
     this.#memberTls?.shutOut(nodes);
     for (const [socket, certificate] of this.#certificates)
@@ -262,7 +280,8 @@ export class Streams {
 
 function limitConnecting<T extends Socket>(socket: T): T {
   const giveUp = (): void => void (socket.connecting && socket.destroy(new Error("the connection timed out")));
-  // After a stall, Node runs timers before it learns that the connection was accepted long ago.
+  // After the process has stalled, Node runs timers before it learns that the connection was accepted long ago.
+  // `setImmediate` lets it handle that event first.
   const timer = setTimeout(() => setImmediate(giveUp), CONNECT_TIMEOUT_MS);
   for (const event of ["connect", "close"]) socket.once(event, () => clearTimeout(timer));
   return socket;

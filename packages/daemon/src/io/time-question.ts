@@ -1,16 +1,23 @@
-/** Asks another member for the time, on its gossip port. It needs no stream, so an agent can ask before it has numbered its start. */
+/**
+ * Asks another member for the time, with an HTTP request to its gossip port. `Timekeeper` compares the responses to
+ * detect a wrong system clock. The request needs no replication stream, so a starting agent can check its clock before
+ * it derives its start number from the time. Times are passed around as offsets from this process's monotonic clock.
+ */
 import { request } from "node:http";
 import { connect } from "node:net";
 import type { TimeWitness } from "@patina/base";
 import type { MemberTls } from "@patina/security";
 import { monotonicMs, parseAddress } from "@patina/system";
 
-/** `PROCESS CLOCK [TRUSTED]`: a random id, and two Unix times in ms. */
+/**
+ * The response header, whose value is `PROCESS CLOCK [TRUSTED]`: a random id of the responding process, its system
+ * clock, and the time that it trusts, if any. Both times are in Unix milliseconds.
+ */
 export const TIME_HEADER = "patina-time";
 
 type TimeAnswer = (TimeWitness & { readonly process: string }) | undefined;
 
-/** A slower answer says too little about the time. */
+/** A slower response is ignored, because its time would be too imprecise. */
 const ROUND_TRIP_MAX_MS = 2000;
 
 export function timeHeaderOf(process: string, { clockOffsetMs, trustedOffsetMs }: TimeWitness): string {
@@ -18,7 +25,7 @@ export function timeHeaderOf(process: string, { clockOffsetMs, trustedOffsetMs }
   return [process, ...times].join(" ");
 }
 
-/** Undefined after any failure. Throws for an invalid address. */
+/** Returns the member's time, or undefined if the request fails. Throws only for an invalid address. */
 export async function askTime(address: string, tls: MemberTls | undefined, signal: AbortSignal): Promise<TimeAnswer> {
   const socket = tls?.dial({ ...parseAddress(address), node: undefined }) ?? connect(parseAddress(address));
   let sentMs = monotonicMs();
@@ -35,7 +42,8 @@ function answerIn(header: string | string[] | undefined, sentMs: number): TimeAn
   const [, process, clock, trusted] = /^(\w+) (\d{1,14})(?: (\d{1,14}))?/.exec(String(header)) ?? [];
   const nowMs = monotonicMs();
   if (process === undefined || nowMs - sentMs > ROUND_TRIP_MAX_MS) return undefined;
-  // Counted from its arrival, a time is never too late, so no stamp is taken from the future.
+  // The times are treated as if they were read when the response arrived. The estimate can then only be behind, so it
+  // never produces a timestamp in the future.
   return {
     process,
     clockOffsetMs: Number(clock) - nowMs,

@@ -1,4 +1,8 @@
-/** Decides who may use a listener: the callers that the API admits, and callers with the listener's own token. */
+/**
+ * Decides who may use one of an agent's listeners, such as the HTTP API or the Corrosion-compatible API. A listener
+ * admits the callers that the API's guard admits. It can also have its own permission for anonymous callers, and a
+ * fixed token from the configuration. The code calls a permission a `right`.
+ */
 import { timingSafeEqual } from "node:crypto";
 import { type ApiRequest, type Asked, type Guard, hashOf, type Lease, type Level, mayCall } from "@patina/api";
 import { AppError } from "@patina/base";
@@ -8,11 +12,18 @@ import type { DaemonConfig } from "../config/config.js";
 export interface ListenerAccess {
   /** `host:port`, or the absolute path of a Unix socket. */
   readonly address: string;
-  /** The right of callers without a credential. `anonymousRight` has the default. */
+  /** The permission of callers without a credential. If it is undefined, `anonymousRight` chooses the default. */
   readonly anonymous?: Level | "none" | undefined;
-  /** `api.anonymous` applies on other hosts too, beyond loopback only for reading. The `[corrosion]` section was released so. */
+  /**
+   * Whether the listener inherits `api.anonymous` even if it listens at another IP address than the API. Beyond
+   * loopback, the inherited permission is then `read`. This preserves the released behaviour of the `[corrosion]`
+   * section.
+   */
   readonly inheritsAnywhere?: boolean;
-  /** A fixed token with the right `write`, and its key in the configuration. Once it is set, every caller needs a credential. */
+  /**
+   * A fixed token with the `write` permission, and its configuration key. If `text` is set, every caller needs a
+   * credential.
+   */
   readonly token?: { readonly key: string; readonly text: string | undefined };
 }
 
@@ -22,7 +33,10 @@ interface AuthParts {
   readonly onRefused: (code: string) => void;
 }
 
-/** A listener inherits `api.anonymous` only on the host of the API, since another network has other callers. */
+/**
+ * Returns the permission of a listener's anonymous callers. By default, a listener inherits `api.anonymous` only at the
+ * API's own IP address, because another address may be reachable from a less trusted network.
+ */
 export function anonymousRight(api: AuthParts["api"], listener: ListenerAccess): Level | "none" {
   if (listener.token?.text !== undefined) return "none";
   if (listener.anonymous !== undefined) return listener.anonymous;
@@ -53,7 +67,10 @@ export class ListenerAuth {
     return this.#tokenHash !== undefined || (this.#parts.guard.isEnforced && this.anonymous === undefined);
   }
 
-  /** Set if the listener could have a token, and lets other hosts in without any. */
+  /**
+   * The text of the finding `open-listener`, if other hosts can use the listener without a credential although it
+   * supports a token.
+   */
   get fault(): string | undefined {
     const { address, token } = this.#access;
     if (token === undefined || token.text !== undefined || isLocal(address) || this.#parts.guard.isEnforced)
@@ -61,14 +78,18 @@ export class ListenerAuth {
     return `every host that reaches ${address} can use it without a credential: set ${token.key} or api.access. See ops/guide/operate/security.md#other-listeners`;
   }
 
-  /** Like the guard's. False leaves the request to `admit`, as does every request to a listener with a token of its own. */
+  /**
+   * The fast check for lookups; see `Guard.isReader`. If it returns false, as it always does for a listener with its
+   * own token, the caller must use `admit`.
+   */
   isReader(request: Omit<ApiRequest, "certificate">): boolean {
     return this.#tokenHash === undefined && this.#parts.guard.isReader(request);
   }
 
-  /** Throws like the API's guard. */
+  /** Checks a request's credential and permission. Throws like `Guard.admit`. */
   async admit(request: Omit<ApiRequest, "anonymous">, asked: Asked): Promise<Lease> {
     const { right } = asked;
+    // The guard does not know the listener's token, so its holder is passed on as an anonymous caller that may write.
     const shown = this.#hasToken(request.authorization)
       ? { authorization: undefined, anonymous: "write" as const }
       : { anonymous: this.anonymous };
@@ -76,6 +97,7 @@ export class ListenerAuth {
     const lease = await this.#parts.guard.admit({ ...request, ...shown }, { ...asked, isStrict });
     const { level, name } = lease.caller;
     if (!isStrict || (level !== undefined && mayCall(lease.caller, asked))) return lease;
+    // The guard admits everybody unless `api.access` is enforced, so a listener with a token rejects the caller itself.
     const unknown = request.authorization === undefined ? "credential-missing" : "credential-refused";
     const code = name === undefined ? unknown : "right-missing";
     this.#parts.onRefused(code);

@@ -1,4 +1,8 @@
-/** Opens the listeners of an agent, each with the member's certificate and the API's access rules. */
+/**
+ * Opens the TCP ports and Unix sockets on which an agent serves clients, for the HTTP API and for optional features.
+ * Every listener gets the API's access rules and the member's TLS certificate, including later renewals, and is closed
+ * when the agent stops.
+ */
 import { type Certificate, type Guard, openPort, type Protocol } from "@patina/api";
 import type { Credentials } from "@patina/security";
 import { type Closing, listenError, parseAddress } from "@patina/system";
@@ -6,11 +10,11 @@ import type { AccessParts } from "../access/access.js";
 import { type ListenerAccess, ListenerAuth } from "./listener-auth.js";
 
 export interface Listener extends ListenerAccess {
-  /** For errors and the log; usually the key in the configuration. */
+  /** The listener's name in errors and log lines, which is usually its configuration key. */
   readonly name: string;
-  /** The protocol asks `auth` before it answers a request. */
+  /** Creates the handler of connections, which must check each request with `auth` before it responds. */
   readonly protocol: (auth: ListenerAuth) => Protocol;
-  /** The socket's permissions are its only guard. */
+  /** Set if the protocol does not identify its callers, so that only the socket's file permissions protect it. */
   readonly hasNoCallers?: true;
 }
 
@@ -27,6 +31,9 @@ export class Listeners {
     this.#parts = parts;
   }
 
+  /**
+   * The text of the finding `open-listener`, which names the listeners that other hosts can use without a credential.
+   */
   get fault(): string | undefined {
     return this.#faults.length === 0 ? undefined : this.#faults.join("; ");
   }

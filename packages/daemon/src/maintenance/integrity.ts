@@ -1,4 +1,9 @@
-/** Finds and repairs damage in this agent's copy, with its store and its maintenance thread. */
+/**
+ * Finds and repairs damage in this agent's replica, on behalf of the API's integrity routes. Each table's rows are
+ * divided into _buckets_, and the database stores a digest (a sum of row hashes) for each bucket. A _scrub_ recomputes
+ * the hashes in a background thread to find damaged buckets, and a repair fetches such a bucket's rows from a peer. The
+ * class also gives access to the quarantine, which holds replicated changes that could not be applied.
+ */
 import { type BucketDocument, type IntegrityPort, PatinaClient, type RepairReport } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
@@ -6,9 +11,12 @@ import type { Bucket, BucketRow } from "@patina/database";
 import type { AgentDriver } from "../agent-driver.js";
 import type { Maintenance } from "./maintenance.js";
 
-/** Reading a bucket scans a whole table. */
+/** The timeout is long, because the peer scans a whole table to read one bucket. */
 const BUCKET_TIMEOUT_MS = 60_000;
-/** Concurrent writes may change a bucket's digest while it is recomputed. */
+/**
+ * The most attempts to replace a bucket's digest. An attempt fails if a write changes the bucket while it is being
+ * read.
+ */
 const REBASES_MAX = 5;
 
 export class Integrity implements IntegrityPort {
@@ -33,7 +41,9 @@ export class Integrity implements IntegrityPort {
     return this.#driver.discardQuarantined(...change);
   }
 
-  /** Runs once at a time: it reads the whole file, and the write-ahead log cannot start over meanwhile. */
+  /**
+   * Only one scrub runs at a time, because it reads the whole file, and the write-ahead log cannot restart meanwhile.
+   */
   async scrub(): ReturnType<IntegrityPort["scrub"]> {
     if (this.#isScrubbing) {
       throw new AppError("too-many", "this agent is already running a scrub", { hint: "Wait for it, and ask again." });
@@ -51,7 +61,8 @@ export class Integrity implements IntegrityPort {
   }
 
   async repair(table: string, bucket: number): Promise<RepairReport> {
-    this.#driver.store.bucketDigests(table); // Throws `table-unknown`, for which the peers would get the blame.
+    // Throws `table-unknown` for a wrong name, which would otherwise be reported as a failure of every peer.
+    this.#driver.store.bucketDigests(table);
     const { from, rows: theirs } = await this.#fetch(table, bucket);
     const mine = await this.#maintenance.readBucket(table, bucket);
     const { rows, unresolved } = this.#driver.repair(table, mine.rows, theirs);
@@ -59,7 +70,10 @@ export class Integrity implements IntegrityPort {
     return { repaired: rows.length, unresolved, from, sound };
   }
 
-  /** All rows are correct by now. If the stored digest still differs, the digest itself is replaced. */
+  /**
+   * Is called once the bucket's rows are correct. If the stored digest still differs from them, the digest itself is
+   * replaced. Returns whether the two now match.
+   */
   async #settleDigest(table: string, bucket: number): Promise<boolean> {
     for (let tries = 0; tries < REBASES_MAX; tries++) {
       const after = await this.#maintenance.readBucket(table, bucket);
@@ -69,7 +83,7 @@ export class Integrity implements IntegrityPort {
     return false;
   }
 
-  /** The bucket from the first peer that answers. */
+  /** Fetches the bucket's rows from the first peer that responds. */
   async #fetch(table: string, bucket: number): Promise<{ from: string; rows: BucketRow[] }> {
     const tried: string[] = [];
     for (const { state, meta, nodeId } of this.#driver.members()) {

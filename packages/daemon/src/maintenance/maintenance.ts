@@ -1,27 +1,40 @@
-/** The maintenance thread: keeps the write-ahead log short without blocking writers, and checks the stored data. */
+/**
+ * Schedules slow work on the SQLite file, and runs it in background threads (`maintenance.worker.ts`), so that the main
+ * thread does not wait for the disk. The main job is to keep the write-ahead log short, in two steps: the log's pages
+ * are _written back_ to the database while writes continue, and then writes pause briefly while the log _starts over_
+ * from its beginning. A second thread checks the stored rows for damage on request.
+ */
 import { statSync } from "node:fs";
 import { Database } from "@patina/sqlite";
 import type { Bucket, ScrubFinding } from "@patina/database";
 import { type everySeconds, everySecondsAlone, RpcWorker, type Stop } from "@patina/system";
 import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
 
-/** Once writes pause, the log is written back if it has this much. */
+/** When no writes are arriving, the log is written back if at least this many bytes are pending. */
 const QUIET_FROM_BYTES = 4 << 20;
 /**
  * During constant writes, the log starts over when it reaches this share of `walLongBytes`: 32 MiB. Waiting that long saves disk writes,
  * since a page that changes often is written back once. A missed restart would enlarge the file, which shrinks only after writes stop.
  */
 const START_OVER_AT_SHARE = 1 / 8;
-/** A longer log is truncated as soon as possible, long before the store refuses writes (`walBytesMax`). */
+/**
+ * A log file above this size is truncated as soon as possible, long before the database rejects writes (`walBytesMax`).
+ */
 const WAL_LONG_BYTES = 256 << 20;
 
-/** A long file is cut after so many seconds without a write. A short one stays, since commits into used space are faster. */
+/**
+ * A log file larger than `fromBytes` is truncated after `afterSeconds` without a write. A smaller file is kept, because
+ * a commit is faster if the file need not grow.
+ */
 const SHRINK = { afterSeconds: 60, fromBytes: 16 << 20 };
 
 export interface MaintenanceOptions {
-  /** Pauses the writes of this process during some work. Otherwise they would block inside SQLite. */
+  /** Pauses this process's writes while `during` runs. Otherwise they would block the main thread inside SQLite. */
   readonly holdWrites?: (during: () => Promise<unknown>) => Promise<unknown>;
-  /** True while the disk may have lost pages of the log. They must not reach the database, since writing back checks nothing. */
+  /**
+   * Returns true while the disk may have lost pages of the log. Writing back verifies nothing, so it would then copy
+   * damaged pages into the database.
+   */
   readonly isPaused?: () => boolean;
   readonly walLongBytes?: number;
   readonly repeat?: typeof everySeconds;
@@ -29,7 +42,7 @@ export interface MaintenanceOptions {
 
 export class Maintenance {
   readonly #thread: RpcWorker<MaintenanceRequest>;
-  /** A thread for requests that read whole tables, so that the log is kept short meanwhile. */
+  /** A second thread for requests that read whole tables, so that the first thread can keep the log short meanwhile. */
   #checks: RpcWorker<MaintenanceRequest> | undefined;
   readonly #startChecks: () => RpcWorker<MaintenanceRequest>;
   readonly #holdWrites: NonNullable<MaintenanceOptions["holdWrites"]>;
@@ -37,7 +50,10 @@ export class Maintenance {
   readonly #path: string;
   readonly #walLongBytes: number;
   readonly #stopLooking: Stop;
-  /** Reads the length of the log, so that the thread runs only when it has work. */
+  /**
+   * A connection with which the main thread reads the log's length, so that it wakes the other thread only if there is
+   * work.
+   */
   #db: Database | undefined;
   #pageBytes: number | undefined;
   #pagesBefore = 0;
@@ -54,7 +70,7 @@ export class Maintenance {
     this.#isPaused = isPaused ?? (() => false);
     this.#path = path;
     this.#walLongBytes = walLongBytes;
-    // If the database was busy, the next look does the work.
+    // Errors are ignored. If the database was busy, the next tick does the work.
     const look = async (): Promise<void> => (this.#isPaused() ? undefined : this.#look().catch(() => undefined));
     this.#stopLooking = everySecondsAlone(1, look, repeat);
   }
@@ -69,7 +85,10 @@ export class Maintenance {
     return (await this.#check({ kind: "read-bucket", table, bucket })) as Bucket;
   }
 
-  /** Writes back the log of another database and starts it over, so that its writer never syncs. That writer must pause meanwhile. */
+  /**
+   * Writes back and restarts the log of another SQLite file, so that its writer never has to sync. That writer must
+   * pause meanwhile.
+   */
   async restartLogOf(path: string): Promise<void> {
     await this.#thread.ask({ kind: "start-over-other", path });
   }
@@ -93,7 +112,7 @@ export class Maintenance {
     if (isWasted) this.#quietSeconds = 0;
     const { mustStartOver } = (await this.#thread.ask({ kind: "write-back" })) as WrittenBack;
     const truncates = isWasted || this.#fileBytes() > this.#walLongBytes;
-    // A sync may have failed during the wait for the hold.
+    // Check `isPaused` again, because a sync may have failed while this call waited for writes to pause.
     const startOver = async (): Promise<unknown> =>
       this.#isPaused() || this.#thread.ask({ kind: "start-over", truncates });
     if (mustStartOver) await this.#holdWrites(startOver);

@@ -1,8 +1,9 @@
 /**
- * Does slow work on the database file one request at a time: WAL checkpoints and integrity checks.
+ * The background thread that `Maintenance` uses for slow work on the SQLite file, one request at a time. It writes the
+ * write-ahead log back to the database (a WAL checkpoint), restarts the log, and checks the stored rows for damage.
  *
- * The first commit after a complete write-back starts the log over, and syncs its header. This thread sees to it that the commit is its
- * own, or the main thread would wait for the disk and answer nobody.
+ * The first commit after a complete write-back restarts the log, and has to sync the log's header. This thread ensures
+ * that it makes that commit itself. Otherwise the main thread would wait for the disk, and serve no requests meanwhile.
  */
 import { workerData } from "node:worker_threads";
 import { must } from "@patina/base";
@@ -12,13 +13,19 @@ import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protoco
 
 const { path } = workerData as MaintenanceData;
 const db = new Database(path, { fileMustExist: true, timeout: 0 });
-/** While this connection reads from the log, no writer can start the log over. */
+/** A connection that _pins_ the log: while its read transaction is open, no writer can restart the log. */
 const pin = new Database(path, { fileMustExist: true, readonly: true });
 
-/** New pages arrive while old ones are written back. This repeats until so few are left that writers hardly wait. */
+/**
+ * New pages arrive while old ones are being written back. The write-back is therefore repeated, up to this many times,
+ * until so few pages are left that writers hardly have to wait for them.
+ */
 const PASSES_MAX = 8;
 const FEW_PAGES = 500;
-/** How long to wait for readers to finish, and for a writer that is not paused, since constant writes leave no gap. */
+/**
+ * How long to wait for readers to finish, and for the lock of a writer that is not paused. Without a wait, constant
+ * writes would never leave a gap.
+ */
 const TURN_WAIT_MS = 200;
 const READER_PAUSE_MS = 10;
 const pause = new Int32Array(new SharedArrayBuffer(4));
@@ -40,7 +47,10 @@ function writeBack(): WrittenBack {
   }
 }
 
-/** False if a reader needs older pages for long. Each writer and each short query needs them for a moment. */
+/**
+ * Writes back the log's first `pages` pages. Every writer and short query prevents that for a moment, so it retries.
+ * Returns false if a reader keeps needing older pages.
+ */
 function writeBackUpTo(pages: number): boolean {
   for (let waitedMs = 0; waitedMs < TURN_WAIT_MS; waitedMs += READER_PAUSE_MS) {
     const { log, checkpointed } = pass();
@@ -50,7 +60,10 @@ function writeBackUpTo(pages: number): boolean {
   return false;
 }
 
-/** The pin moves only while pages are left to write back. A read that begins without any would not use the log, and pin nothing. */
+/**
+ * Renews the pin, and writes back as many pages as possible. The pin is renewed only while pages are pending, because a
+ * read that begins after a complete write-back does not use the log, and would pin nothing.
+ */
 function pass(): LogState {
   const before = checkpoint(db, "NOOP");
   if (before.checkpointed >= before.log) return before;

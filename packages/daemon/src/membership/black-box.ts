@@ -1,10 +1,12 @@
 /**
- * Records the main thread's last activity in shared memory, for the watchdog to read when that thread is blocked: when its next
- * beat is due, its last input, and the last row it merged.
+ * Records what the main thread is doing in shared memory, like an aircraft's black box. If the main thread blocks, the
+ * watchdog in the membership thread can still read when its next heartbeat was due, its last input, and the last row
+ * that it merged. The memory has this layout:
  *
  *   beatNs i64 │ step: length u32, text ≤ 64 · length u32, bytes ≤ 4,096 │ row: length u32, table ≤ 256 · length u32, key ≤ 1,024
  *
- * There are no locks. It is read only while the writer is blocked, and a torn record does no harm.
+ * There are no locks, because the record is read only while its writer is blocked, and a half-written record does no
+ * harm.
  */
 import { machineNs } from "@patina/system";
 
@@ -42,12 +44,12 @@ export class BlackBox {
     this.#bytes = Buffer.from(memory);
   }
 
-  /** The main thread calls this regularly, and says when it will again. */
+  /** Records a heartbeat of the main thread. `againInMs` is the time until the next heartbeat is due. */
   beat(againInMs = 0): void {
     Atomics.store(this.#beat, 0, machineNs() + BigInt(againInMs * 1e6));
   }
 
-  /** How long the next beat is overdue. Both threads read the host's clock. */
+  /** How long the next heartbeat is overdue. Both threads read the host's clock, so their times are comparable. */
   get silentMs(): number {
     return Math.max(0, Number(machineNs() - Atomics.load(this.#beat, 0)) / 1e6);
   }

@@ -1,6 +1,8 @@
 /**
- * Runs membership and its UDP socket in their own thread, so that answers to probes never wait for a busy main thread. This
- * thread also watches the main thread, and ends the process when that stays blocked.
+ * The thread that runs the membership protocol, which detects failed members with UDP probes. It is separate so that a
+ * busy main thread never delays the reply to a probe, which would make this agent look dead. The class `Membership` has
+ * the logic; this file gives it a socket and timers, and sends its results to the main thread (`thread.ts`). The thread
+ * is also the main thread's watchdog, and aborts the process if that thread stays blocked.
  */
 import { parentPort, workerData } from "node:worker_threads";
 import type { MemberInput } from "@patina/replication";
@@ -18,7 +20,10 @@ import { recordWedge } from "./wedge-record.js";
 
 const port = must(parentPort, "a parent thread");
 const data = workerData as MembershipThreadData;
-/** How many turns of the loop a timer waits for the socket to be empty. One turn reads up to 32 datagrams. */
+/**
+ * The most event-loop iterations for which a timer waits until the socket is empty. One iteration reads up to 32
+ * datagrams.
+ */
 const DRAIN_TURNS_MAX = 64;
 
 const { cluster, self, seeds, remembered, config } = data;
@@ -72,7 +77,8 @@ function perform(effects: readonly MembershipEffect[]): void {
 }
 
 /**
- * Node runs timers before it reads sockets, so an answer that has already arrived must be processed before a timeout counts.
+ * Runs `work` once the datagrams that have already arrived are handled. Node runs timers before it reads sockets, so a
+ * probe could otherwise time out although its reply is waiting in the socket.
  */
 function whenDry(work: () => void, turns = DRAIN_TURNS_MAX): void {
   const before = received;
@@ -94,7 +100,7 @@ function tellStatus(): void {
   tell({ kind: "status", ...status });
 }
 
-/** Membership looks for a dead member to call every second, so the watchdog needs no wake-up of its own. */
+/** The `reconnect` timer fires every second, so the watchdog uses it too, and needs no wake-up of its own. */
 function onTimer(timer: MembershipTimer): void {
   step({ kind: "wake", timer });
   if (timer.kind === "reconnect" && isWatching) watch();
@@ -133,7 +139,7 @@ try {
     step({ kind: "datagram", from, bytes });
   };
   const onRefused = (from: string, reason: string): void => {
-    received++; // Counts as read, since `whenDry` waits for an empty socket.
+    received++; // Rejected datagrams count too, because `whenSocketEmpty` uses this counter.
     refusals.note(from, reason);
   };
   datagrams = await Datagrams.open(data.address, { onDatagram, onRefused }, data.seal);

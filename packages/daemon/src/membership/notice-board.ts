@@ -1,12 +1,17 @@
 /**
- * Shared memory for news that the other thread need not wake for: members that the main thread has heard from, and the bytes that
- * the membership thread has sent and received.
+ * Shared memory through which the main thread and the membership thread exchange frequent updates without waking each
+ * other, as a message would. The main thread notes the members from which it has received a frame, which shows that
+ * they are alive. The membership thread counts the bytes that it has sent and received, for the metrics. The memory has
+ * this layout:
  *
- *   sent f64 · received f64 · notes u32 │ a ring of node ids
+ *   sent f64 · received f64 · number of notes u32 │ a ring buffer of node ids
  */
 import { NODE_ID_LENGTH, type NodeId } from "@patina/base";
 
-/** More than a second of notes from every stream. Beyond that the oldest are lost, and probes have to prove those members alive. */
+/**
+ * The ring holds more than a second of notes from all streams. If it overflows, the oldest notes are lost, and probes
+ * have to show that those members are alive.
+ */
 const NOTES_MAX = 2048;
 const COUNT_AT = 16;
 const RING_AT = 24;
@@ -42,7 +47,10 @@ export class NoticeBoard {
     Atomics.add(this.#count, 0, 1);
   }
 
-  /** The nodes noted since the last call. A note that is overwritten meanwhile names another heard node, or none. */
+  /**
+   * Returns the nodes that were noted since the last call. A note may be overwritten while it is being read. That is
+   * harmless, because it then names either another live node or no node at all.
+   */
   takeHeard(): NodeId[] {
     const count = Atomics.load(this.#count, 0);
     const length = Math.min((count - this.#taken) >>> 0, NOTES_MAX);

@@ -1,6 +1,7 @@
 /**
- * Counts refused datagrams by reason. It runs in the membership thread and reports to the main thread ten times a second at most,
- * so that a flood of datagrams does not become a flood of messages.
+ * Counts rejected datagrams by reason, such as a wrong key, so that the main thread can report them. It runs in the
+ * membership thread, and sends the counts at most ten times a second, so that a flood of datagrams does not become a
+ * flood of messages between the threads.
  */
 import type { RefusedInput } from "@patina/replication";
 

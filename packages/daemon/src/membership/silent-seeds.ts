@@ -1,10 +1,11 @@
 /**
- * Finds the seeds that have never answered. A wrong name or a closed port in the list goes unnoticed otherwise: an agent without any answer
- * takes itself for the first of its cluster, and the others only miss a seed when they need it.
+ * Tracks which seeds (the configured addresses through which an agent joins its cluster) have never responded, for the
+ * finding `silent-seeds`. A wrong name or a closed port in the list would otherwise go unnoticed: an agent that gets no
+ * response at all assumes that it is the first of its cluster, and other agents miss the seed only when they need it.
  */
 export interface SilentSeedsOptions {
   readonly seeds: readonly string[];
-  /** Where this agent is reached. It may be among the seeds under another name. */
+  /** This agent's advertised address. The agent may be among the seeds under another name. */
   readonly self: string;
   /** Calls `use` with the `address:port` of a seed, now or after a lookup. */
   readonly resolve: (seed: string, use: (address: string) => void) => void;
@@ -15,7 +16,7 @@ export interface SilentSeedsOptions {
 export class SilentSeeds {
   readonly #options: SilentSeedsOptions;
   readonly #silent: Set<string>;
-  /** The addresses of the silent seeds. A name may have one of each family. */
+  /** The resolved addresses of the silent seeds. A name may have both an IPv4 and an IPv6 address. */
   readonly #addresses = new Map<string, readonly string[]>();
 
   constructor(options: SilentSeedsOptions) {
@@ -27,7 +28,10 @@ export class SilentSeeds {
     return [...this.#silent];
   }
 
-  /** Call it regularly, since a name can get another address. */
+  /**
+   * Resolves the silent seeds, and drops any that is this agent. Call it regularly, because a name's address can
+   * change.
+   */
   look(): void {
     const { self, resolve, onOwn } = this.#options;
     for (const seed of this.#silent) {
@@ -44,7 +48,7 @@ export class SilentSeeds {
     }
   }
 
-  /** A member has sent a datagram from this address. */
+  /** Notes that a datagram has arrived from this address, so that a seed at that address is no longer silent. */
   onHeard(from: string): void {
     if (this.#silent.size === 0) return;
     for (const seed of this.#silent) if (this.#addresses.get(seed)?.includes(from)) this.#silent.delete(seed);

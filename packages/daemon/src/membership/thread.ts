@@ -1,4 +1,8 @@
-/** The main thread's side of the membership thread. */
+/**
+ * The main thread's handle on the membership thread (`membership.worker.ts`), which detects failed members with UDP
+ * probes. `AgentDriver` uses it to start and stop the thread, to send it commands, and to receive changes of members'
+ * states. It also writes the heartbeat by which that thread's watchdog knows that the main thread is not blocked.
+ */
 import { Worker } from "node:worker_threads";
 import type { AgentEvent, MemberInput, RefusedInput } from "@patina/replication";
 import { AppError, type NodeId } from "@patina/base";
@@ -36,7 +40,7 @@ export class MembershipThread {
       noticeBoard: this.#noticeBoard.memory,
     };
     this.#worker = new Worker(new URL("./membership.worker.js", import.meta.url), { workerData });
-    // Without a listener for "error", a failed thread ends the process.
+    // There is deliberately no listener for "error", so that the process exits if the thread fails.
     this.#worker.on("message", (message: FromMembership) => this.#onMessage(message, listener));
   }
 
@@ -60,12 +64,17 @@ export class MembershipThread {
     return { ...this.#status, ...this.#noticeBoard.traffic };
   }
 
-  /** A frame of the member has arrived. The thread learns of it before its next step. */
+  /**
+   * Notes that a frame has arrived from this member, which is a sign of life. The thread reads it before its next step.
+   */
   noteHeard(node: NodeId): void {
     this.#noticeBoard.noteHeard(node);
   }
 
-  /** Passes on what streams and routers reveal about a member. */
+  /**
+   * Tells the thread that a member's host has refused a connection, or asks it to contact an address that a router has
+   * named.
+   */
   tell(sign: Extract<ToMembership, { kind: "unreachable" | "call" }>): void {
     this.#post(sign);
   }
@@ -74,11 +83,15 @@ export class MembershipThread {
     this.#post({ kind: "keys", keyring });
   }
 
+  /** Makes the thread reject all further datagrams of these revoked members. */
   shutOut(nodes: readonly string[]): void {
     this.#post({ kind: "revoked", nodes });
   }
 
-  /** On request only: they change with every probe, and a cluster may have thousands of members. */
+  /**
+   * Fetches each member's round-trip time. The times are not part of the status, because they change with every probe,
+   * and a cluster may have thousands of members.
+   */
   async roundTripsMs(): Promise<ReadonlyMap<NodeId, number>> {
     this.#post({ kind: "round-trips" });
     return (await this.#heard("round-trips")).byNode;

@@ -1,21 +1,22 @@
 /**
- * Measures how long the main thread has been blocked, from another thread. If this thread was late as well, the whole process
- * was paused, and the time does not count.
+ * Decides whether an agent's main thread has been blocked for so long that the process must be restarted. The
+ * membership thread calls it regularly with the delay of the main thread's heartbeat. If that call is itself late, the
+ * whole process was paused, as in a suspended virtual machine, and the time does not count.
  */
 export interface WatchdogConfig {
-  /** A main thread that is blocked for longer ends the process, so that its supervisor restarts it. */
+  /** If the main thread is blocked for longer than this, the process aborts, so that its supervisor restarts it. */
   readonly abortAfterMs: number;
 }
 
 export const defaultWatchdogConfig: WatchdogConfig = { abortAfterMs: 60_000 };
 
-/** A round that is this many times late shows that the whole process was paused. */
+/** If the time between two rounds exceeds the usual interval by this factor, the whole process was paused. */
 const LATE_FACTOR = 2;
 
 export class Watchdog {
   readonly #config: WatchdogConfig & { readonly everyMs: number };
   #lastRoundMs: number | undefined;
-  /** Silence before this time does not count. */
+  /** When the last pause of the whole process ended. Heartbeats that were missed before then do not count. */
   #excusedUntilMs = -Infinity;
 
   /** `everyMs` is the usual time between two rounds. */
@@ -23,7 +24,10 @@ export class Watchdog {
     this.#config = config;
   }
 
-  /** Called regularly. `silentMs` is how long the main thread's signal is overdue; `lagMs` is the part of it that counts. */
+  /**
+   * Runs one check. `silentMs` is how long the main thread's heartbeat is overdue. In the result, `lagMs` is the part
+   * of that time which counts, and `isWedged` is true if it exceeds the limit.
+   */
   round(nowMs: number, silentMs: number): { readonly lagMs: number; readonly isWedged: boolean } {
     const { everyMs, abortAfterMs } = this.#config;
     if (this.#lastRoundMs !== undefined && nowMs - this.#lastRoundMs > everyMs * LATE_FACTOR) {

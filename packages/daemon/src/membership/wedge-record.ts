@@ -1,6 +1,7 @@
 /**
- * Records why the main thread is blocked before the process ends: its stack if it runs JavaScript, its last input, and the last
- * row it merged.
+ * Writes a diagnostic file when the main thread is blocked ("wedged"), just before the watchdog aborts the process. It
+ * runs in the membership thread. The file has the main thread's stack, if that thread is running JavaScript, its last
+ * input, and the last row that it merged.
  */
 import { mkdirSync, readdirSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { Session } from "node:inspector";

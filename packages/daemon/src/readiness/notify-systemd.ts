@@ -1,14 +1,20 @@
-/** Tells systemd that the start has ended, so that `systemctl restart` waits for a working agent, and fails for a broken one. */
+/**
+ * Tells systemd that the agent has finished starting. `systemctl restart` therefore returns only once the agent works,
+ * and fails if the agent cannot start.
+ */
 import { execFile } from "node:child_process";
 import type { Readiness } from "@patina/api";
 import { monotonicMs } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 
-/** A new agent may wait for peers that have not joined yet, and must not hold up the boot of its host. */
+/**
+ * After this time, systemd is notified even if the agent is not ready. A new agent may be waiting for peers that have
+ * not joined yet, and must not hold up the boot of its host.
+ */
 const READY_WITHIN_MS = 30_000;
 const LOOK_EVERY_MS = 100;
 
-/** The returned function stops the wait. */
+/** Notifies systemd as soon as the agent is ready. The returned function cancels the wait. */
 export function notifySystemd(readiness: () => Readiness, log: Logger): () => void {
   const untilMs = monotonicMs() + READY_WITHIN_MS;
   const looking = setInterval(() => {
@@ -16,7 +22,7 @@ export function notifySystemd(readiness: () => Readiness, log: Logger): () => vo
     if (!ready && monotonicMs() < untilMs) return;
     clearInterval(looking);
     if (!ready) log.warn({ reasons }, "the agent serves, but is not ready yet");
-    // Node has no datagram sockets of the Unix family.
+    // An external program sends the notification, because Node does not support Unix datagram sockets.
     execFile("systemd-notify", ["--ready"], (error) => {
       if (error !== null) log.error({ error: error.message }, "cannot tell systemd that the agent has started");
     });

@@ -1,4 +1,8 @@
-/** Computes the answer of `/readyz`: whether this agent may be queried, and why not. */
+/**
+ * Builds the response of `/readyz`, which load balancers and `patina status` read. `reasons` says why clients should
+ * not use this agent, and is empty if the agent is ready. The response also lists the agent's findings, which are
+ * problems and warnings that do not affect its readiness.
+ */
 import type { Readiness } from "@patina/api";
 import type { AppError } from "@patina/base";
 import { adviceOf, runbookIn, severityOf } from "@patina/health";
@@ -22,7 +26,8 @@ export function readinessOf(
   certificateEnded?: string,
 ): Readiness {
   const shutOut = revoked ?? driver.doubled;
-  // This agent hears from no one, so all other reasons follow from this one.
+  // The cluster ignores this agent if its host is revoked, or if a newer process has its node id (`doubled`). All other
+  // reasons follow from that, so they are omitted.
   if (shutOut !== undefined) {
     const { code, message, hint = "" } = shutOut;
     return { ready: false, reasons: [message], code, hint };
@@ -36,6 +41,7 @@ export function readinessOf(
       ? []
       : [`its certificate has expired at ${certificateEnded}, so other agents and HTTPS clients refuse it`];
   const reasons = [...expired, ...unsynced, ...joining, ...behind, ...otherReasons];
+  // The database is unconfirmed if no peer has checked since the start that its disk was not reset to an older state.
   const isUnconfirmed = driver.agent.isUnconfirmed;
   const findings = [...reported.found].map(([name, text]) => {
     return {

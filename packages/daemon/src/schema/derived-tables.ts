@@ -1,4 +1,7 @@
-/** Refuses client writes to computed tables, since the next computation would contradict them. */
+/**
+ * Rejects clients' writes to _derived_ tables, whose rows Patina computes itself, such as the routers' index of apps.
+ * The next computation would contradict such a write. The daemon applies this check to every write through the API.
+ */
 import { AppError, type Statement, type Write } from "@patina/base";
 import { assertShortSql, eachToken, nameOf } from "@patina/database/threads";
 

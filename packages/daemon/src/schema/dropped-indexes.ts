@@ -1,17 +1,22 @@
 /**
- * Accepts `DROP INDEX IF EXISTS`, as schema files of Corrosion have it. An index that a schema does not create is dropped anyway, so the
- * statement is taken out before the schema is stored: agents of the first release could not read it.
+ * Lets schema files contain `DROP INDEX IF EXISTS`, as files that were written for Corrosion do. The statement is
+ * unnecessary in Patina, which drops every index that the schema does not create. It is removed before the schema is
+ * stored, because agents of the first release could not parse it.
  */
 import { AppError } from "@patina/base";
 import { isWord, nameOf, tokenize } from "@patina/database";
 
-/** Keeps the numbers of all lines. Throws `schema-invalid` if the schema also creates such an index. */
+/**
+ * Removes the statements but keeps their line breaks, so that later errors name the right line. Throws `schema-invalid`
+ * if the schema also creates a dropped index.
+ */
 export function withoutDroppedIndexes(sql: string): string {
   if (!/\bDROP\b/i.test(sql)) return sql;
   const tokens = tokenize(sql);
   const isAt = (at: number, ...words: string[]): boolean => words.every((word, i) => isWord(tokens[at + i], word));
   const isBorder = (at: number): boolean => (tokens[at]?.text ?? ";") === ";";
   const nameAt = (at: number): string | undefined => nameOf(tokens[at])?.toLowerCase();
+  // The name follows either `CREATE INDEX` or `CREATE INDEX IF NOT EXISTS`.
   const created = new Set(
     tokens.flatMap((_, at) => (isAt(at, "CREATE", "INDEX") ? [nameAt(at + (isAt(at + 2, "IF") ? 5 : 2))] : [])),
   );

@@ -1,27 +1,34 @@
-/** Decides what an agent reports when its schema files differ from the schema in use, and words the remedy. */
+/**
+ * Compares an agent's schema files with the schema that its database really uses, and writes the findings that `patina
+ * status` shows if they differ. They can differ, for example, after an operator has edited the files without running
+ * `patina schema apply`. Each message includes the commands that resolve the difference.
+ */
 import { remedyIn, shellWord, someOf } from "@patina/health";
 import { compareFiles, differenceText, parseSchema, tokenize } from "@patina/database";
 import type { FilesNow } from "./schema-files.js";
 
 const TABLES_NAMED_MAX = 8;
-/** With more names, the command is printed without `--ignore`. Its error then lists them. */
+/**
+ * The most names that the suggested command passes to `--ignore`. With more, the flag is omitted, and the command's own
+ * error lists the names.
+ */
 const IGNORED_MAX = 16;
 
 export interface SchemaInUse {
   readonly cluster: string;
   readonly sql: string;
-  /** Undefined until a schema is applied. */
+  /** The version of the cluster's schema. Undefined until `patina schema apply` has been run. */
   readonly version: number | undefined;
-  /** The files that the database's rows did not allow at this agent's start. */
+  /** Set if the agent could not adopt its files at startup, because the existing rows did not allow that. */
   readonly refused: { readonly sql: string; readonly reason: string } | undefined;
-  /** Tables with rows or values that this schema has no place for. */
+  /** The tables for which other agents have sent rows or columns that this schema does not define. */
   readonly unplaced: readonly string[];
 }
 
 export interface FileFaults {
-  /** The warning `schema-file`. */
+  /** The text of the warning `schema-file`. */
   readonly differs?: string;
-  /** The problem `conflicting-schema`. It comes with the warning, since alerts select that one. */
+  /** The text of the problem `conflicting-schema`. `differs` is then set too, because alerts select on the warning. */
   readonly conflicts?: string;
 }
 
@@ -59,7 +66,10 @@ export function fileFaults({ paths, sql, error }: FilesNow, inUse: SchemaInUse):
   return { differs: `${cause}. ${keep}. To use the files everywhere${hiding}, run \`${command}\`` };
 }
 
-/** A host that has copied its data from a peer has never seen the peer's schema, and only the data shows that its files lack something. */
+/**
+ * Reports replicated data that this agent's schema lacks. A host that has copied its data from a peer has never seen
+ * the peer's schema files, so only the data can reveal that its own files are incomplete.
+ */
 function unplacedFault({ cluster, version, unplaced }: SchemaInUse): FileFaults {
   if (version !== undefined || unplaced.length === 0) return {};
   const tables = someOf(unplaced.slice(0, TABLES_NAMED_MAX), unplaced.length);
@@ -69,7 +79,10 @@ function unplacedFault({ cluster, version, unplaced }: SchemaInUse): FileFaults 
   };
 }
 
-/** The same for texts that differ only in layout, the order of statements, and comments other than annotations. */
+/**
+ * Returns the same text for schemas that differ only in layout, the order of statements, or comments other than
+ * annotations.
+ */
 function meaningOf(sql: string): string {
   const words = tokenize(sql).map(({ text, kind, value }) =>
     text === ";" ? "\0" : ` ${kind === "word" ? value : text}`,

@@ -1,10 +1,14 @@
-/** The schema that an agent brings along: the files in `schema.paths`, or else its tier's built-in schema. */
+/**
+ * Reads the schema that is configured on this host: the SQL files in `schema.paths`, or else the built-in schema of the
+ * agent's tier. The database starts with this schema, and `SchemaWatch` rereads it regularly to warn if it differs from
+ * the schema in use.
+ */
 import { asAppError } from "@patina/base";
 import { parseSchema } from "@patina/database";
 import { readSchema } from "../program.js";
 import { withoutDroppedIndexes } from "./dropped-indexes.js";
 
-/** Has either `sql` or `error`. */
+/** The current content of the schema files. Exactly one of `sql` and `error` is set. */
 export interface FilesNow {
   /** Empty for the built-in schema. */
   readonly paths: readonly string[];

@@ -1,6 +1,7 @@
 /**
- * Logs each new schema, and warns when another agent applied a different schema under the same version, or when the configured schema
- * files say something else than the schema in use.
+ * Watches the schema of a running agent, and logs each new version that the cluster adopts. It warns if a schema that
+ * was applied at this agent has been replaced by another agent's schema with the same version number. It also supplies
+ * the findings for configured schema files that differ from the schema in use.
  */
 import { type ChangedRow, originNode } from "@patina/base";
 import { type SchemaVersion, SCHEMAS_TABLE_NAME, type SqliteStore } from "@patina/database";
@@ -16,7 +17,7 @@ export class SchemaWatch {
   readonly #log: Logger;
   readonly #files: SchemaFiles;
   #readMs = -Infinity;
-  /** What was last compared with the schema in use. */
+  /** The inputs of the last comparison, as JSON. The comparison is repeated only when they or the schema change. */
   #compared: string | undefined;
   #faults: FileFaults = {};
   #latest: SchemaVersion | undefined;
@@ -46,7 +47,7 @@ export class SchemaWatch {
     this.#log.info({ version: this.#latest?.version, by: this.#latest?.author, hash }, "schema adopted");
   }
 
-  /** Empty while the files describe the schema in use. */
+  /** Returns the findings about the schema files. The result is empty while the files match the schema in use. */
   faults(): FileFaults {
     const { monotonicMs } = systemNow();
     if (monotonicMs - this.#readMs < READ_FILES_EVERY_MS) return this.#faults;

@@ -1,7 +1,9 @@
 /**
- * The keys of a host that has enrolled. They are in its data directory, because the agent replaces them and may not write to /etc.
+ * Stores the keys and certificates of an _enrolled_ host, which gets its certificate from a signer (a worker that
+ * issues certificates) and renews it automatically. The files are in the data directory, because the agent has to
+ * replace them, and may not write to /etc.
  *
- *   member.key               made by the host. It never leaves the host, and never changes
+ *   member.key               created by the host. It never leaves the host, and never changes
  *   member.crt · ca.crt · keyring.json · routers/global.crt   from a signer
  *   checkpoint-<id>.json     from a signer, if the checkpoint store has a key
  *   signers.json             the URLs of the signers
@@ -16,7 +18,7 @@ import { z } from "zod";
 
 export const signerUrls = z.array(z.url({ protocol: /^https$/ })).min(1);
 
-/** A signer's answer. */
+/** The certificates and keys that a signer returns when a host enrols or renews its certificate. */
 export type Issued = GivenAnswer<Api["renew"]>;
 
 export function enrolledPaths(dir: string): SecurityPaths & { readonly routers: string; readonly signers: string } {
@@ -30,7 +32,10 @@ export function enrolledPaths(dir: string): SecurityPaths & { readonly routers: 
   };
 }
 
-/** Throws `config-invalid`, and writes nothing, unless the agent could start with these files and its `key`. */
+/**
+ * Writes the files from a signer's response. If the agent could not start with them and its private `key`, it throws
+ * `config-invalid` and writes nothing.
+ */
 export function storeIssued(dir: string, issued: Issued, key: string): void {
   const { certificate, ca, keyring, routers, signers, checkpoint_key: storeKey } = issued;
   parseCredentials({ ca, certificate, key });
@@ -41,7 +46,8 @@ export function storeIssued(dir: string, issued: Issued, key: string): void {
   const update = (write: typeof writePublic, path: string, text: string): void => {
     if (!existsSync(path) || readFileSync(path, "utf8") !== text) write(path, text);
   };
-  // An agent that stops between two steps must find its certificate's authority in ca.crt, even if it has missed a round.
+  // While the certificate is being replaced, ca.crt has both the old and the new CAs. An agent that stops between two
+  // writes then still finds its certificate's CA, even if it has missed a round of a CA rotation.
   const before = existsSync(paths.ca) ? readFileSync(paths.ca, "utf8") : ca;
   if (before !== ca) writePublic(paths.ca, ca + before);
   update(writePublic, paths.cert, certificate);
@@ -49,7 +55,8 @@ export function storeIssued(dir: string, issued: Issued, key: string): void {
   update(writePublic, join(paths.routers, "global.crt"), routers);
   update(writePublic, paths.signers, `${JSON.stringify(signers)}\n`);
   if (storeKey !== undefined) update(writeSecret, join(dir, storeKeyFile), storeKey);
-  update(writeSecret, paths.keyring, keyring); // Last: a rotation takes its epoch as the sign that all has arrived.
+  // The keyring comes last, because a rotation takes the keyring's epoch as proof that all files have arrived.
+  update(writeSecret, paths.keyring, keyring);
 }
 
 /** Throws if the file is missing or damaged. */

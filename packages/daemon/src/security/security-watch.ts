@@ -1,7 +1,7 @@
 /**
- * Reloads certificates and keys when their files change. Files that cannot be used are reported once, and the agent goes on
- * with the loaded ones. A certificate that is invalid now never replaces a valid one. Certificates that expire soon are
- * reported.
+ * Reloads an agent's certificates and keys when their files change, so that a renewal needs no restart. Unusable files
+ * are reported once, and the agent keeps what it has loaded. A certificate that is not currently valid never replaces a
+ * valid one. The class also warns, in the log and through findings, before the agent's certificate or a CA expires.
  */
 import { isDeepStrictEqual } from "node:util";
 import { AppError, messageOf, type NodeId, type Now } from "@patina/base";
@@ -30,15 +30,24 @@ export interface SecurityWatchOptions {
   readonly onReplaced: (security: Security) => void;
 }
 
-/** Comparing four small files is cheap, and also works for symbolic links. */
+/** The files are polled, because checking four small files is cheap, and also works for symbolic links. */
 const LOOK_EVERY_SECONDS = 2;
 const WARN_BEFORE_MS = 30 * 86_400_000;
-/** An enrolled host never has more than thirty days left, and renews when it has twenty. */
+/**
+ * An enrolled host warns later, because its certificate lasts at most 30 days, and is renewed automatically with 20
+ * days left.
+ */
 const WARN_ENROLLED_BEFORE_MS = 14 * 86_400_000;
-/** As the alert PatinaCertificateExpires, or this share of a short life. */
+/**
+ * An expiry is urgent from this long before, as in the alert PatinaCertificateExpires. For a short-lived certificate,
+ * it is urgent only in the last `URGENT_SHARE` of its lifetime.
+ */
 const URGENT_MS = 14 * 86_400_000;
 const URGENT_SHARE = 0.1;
-/** As the alert PatinaAuthorityExpires. A rotation takes three deliveries, and programs need the new ca.crt. */
+/**
+ * Matches the alert PatinaAuthorityExpires. The warning comes early, because rotating a CA takes three deliveries of
+ * files to the hosts, and clients need the new ca.crt too.
+ */
 const WARN_OF_AUTHORITY_MS = 90 * 86_400_000;
 const WARN_EVERY_MS = 86_400_000;
 
@@ -82,7 +91,10 @@ export class SecurityWatch {
     };
   }
 
-  /** A certificate whose end is near, in words. Certificates that last only days are renewed later than that. */
+  /**
+   * The text of the finding `expiring-certificate`, if this agent's certificate or a CA is about to expire. The
+   * threshold is lower for certificates that last only days, because they are renewed closer to their expiry.
+   */
   get fault(): string | undefined {
     const { validFromMs, expiresMs, authorityExpiresMs, isEnrolled } = this.#security.credentials;
     const { wallMs } = this.#options.now();
@@ -97,7 +109,10 @@ export class SecurityWatch {
     return `this agent's certificate ${ending(expiresMs)}: ${remedy}`;
   }
 
-  /** An authority whose end is some weeks away, in words. `fault` takes over for the last two. */
+  /**
+   * The text of the finding `expiring-authority`, if a CA expires within 90 days. In the last two weeks, `fault`
+   * reports it instead.
+   */
   get authorityWarning(): string | undefined {
     const { authorityExpiresMs } = this.#security.credentials;
     const leftMs = authorityExpiresMs - this.#options.now().wallMs;
@@ -105,7 +120,7 @@ export class SecurityWatch {
     return `a CA of this cluster expires at ${new Date(authorityExpiresMs).toISOString()}, with all its certificates: replace it with \`patina fleet rotate ${clusterFlag(this.#options.cluster)}\``;
   }
 
-  /** When the certificate has expired, in ISO 8601; undefined while it lasts. */
+  /** The time at which the certificate expired, in ISO 8601. Undefined if it has not expired. */
   get ended(): string | undefined {
     const { expiresMs } = this.#security.credentials;
     return this.#options.now().wallMs < expiresMs ? undefined : new Date(expiresMs).toISOString();
@@ -116,7 +131,7 @@ export class SecurityWatch {
     this.#stopLooking();
   }
 
-  /** Runs every two seconds. */
+  /** Reloads the files if they have changed, and logs any due warnings. It is called every two seconds. */
   async look(): Promise<void> {
     const { paths, cluster, role, log } = this.#options;
     try {
@@ -125,7 +140,8 @@ export class SecurityWatch {
         const security = await readSecurity(paths, cluster, role);
         if (this.#isClosed) return;
         if (!isDeepStrictEqual(security, this.#security)) this.#replace(security);
-        this.#mark = mark; // The mark was taken before the files were read, so a later change makes another mark.
+        // The fingerprint was taken before the read, so the next check notices a change during the read.
+        this.#mark = mark;
       }
       this.#problem = undefined;
     } catch (thrown) {
@@ -186,6 +202,7 @@ export class SecurityWatch {
   }
 }
 
+/** Where a certificate is in its lifetime: not valid yet, valid, expiring soon, or expired. */
 type Stage = "early" | "good" | "soon" | "over";
 
 function stageOf(leftMs: number, warnMs = WARN_BEFORE_MS): Stage {

@@ -1,6 +1,8 @@
 /**
- * Calls a signer. It is recognized by its certificate, which the operator's authority has marked, and not by its name. So any
- * name or TCP proxy may lead to it, and no other member can collect join tokens. Nothing is sent before that check.
+ * The HTTPS client with which a host enrols or renews its certificate at a _signer_, a worker that issues certificates.
+ * A signer is recognised by its certificate, in which the operator's CA has marked it as a signer, and not by its host
+ * name. Any name or TCP proxy may therefore lead to a signer, and an ordinary member cannot pose as one to collect join
+ * tokens. Nothing is sent before the certificate has been checked.
  */
 import type { KeyObject, X509Certificate } from "node:crypto";
 import { once } from "node:events";
@@ -13,33 +15,36 @@ import { canonicalHost, expiryOf, hasSignerMark, hostNamesOf, type KeyPair, memb
 import { systemNow } from "@patina/system";
 import { signerUrls } from "./enrolled-files.js";
 
-/** For the whole call. After it, the signer counts as unreachable. */
+/** The timeout of a whole call, after which the signer counts as unreachable. */
 const TIMEOUT_MS = 15_000;
-/** A longer answer counts as none. The list of a fleet's hosts is its largest part. */
+/** A larger response is treated like no response. The largest part of a response is the list of the fleet's hosts. */
 const ANSWER_BYTES_MAX = 8 << 20;
 
 export interface SignerCall {
   readonly url: string;
   readonly path: string;
   readonly region: string;
-  /** The public keys of the operator's authorities. */
+  /** The public keys of the operator's CAs. */
   readonly authorityKeys: readonly KeyObject[];
   readonly isRevoked?: (signer: NodeId) => boolean;
   /** The caller's certificate, if it has one. */
   readonly identity?: KeyPair;
-  /** Gets the address of this host on the way to the signer. */
+  /** Builds the request body. It receives this host's IP address on the connection to the signer. */
   readonly body?: (localAddress: string) => Promise<string>;
   readonly signal?: AbortSignal;
 }
 
-/** Returns the signer's answer. Throws its error, `signer-untrusted`, or `agent-unreachable`. */
+/**
+ * Returns the signer's response. Throws the error that the signer returned, `signer-untrusted`, or `agent-unreachable`.
+ */
 export async function callSigner(call: SignerCall): Promise<unknown> {
   return exchange(call, (leaf) => signerOf(leaf, call));
 }
 
 /**
- * Asks a member that is no signer for the URLs of signers, which it names in its refusal. The member is not checked: the request has no
- * secret, and `callSigner` checks whoever answers at such a URL. None if it does not answer.
+ * Gets the signers' URLs from an ordinary member, which names them when it rejects the request. The member is not
+ * authenticated, because the request contains no secret, and `callSigner` later verifies whoever responds at those
+ * URLs. Returns an empty list if the member does not respond.
  */
 export async function askForSigners(call: Omit<SignerCall, "body">): Promise<string[]> {
   const refusal = await exchange(call, (leaf) => must(leaf, "a certificate")).then(() => undefined, asAppError);
@@ -56,20 +61,18 @@ async function exchange(
     host: canonicalHost(hostname) ?? hostname,
     port: port === "" ? 443 : Number(port),
     minVersion: "TLSv1.3",
-    rejectUnauthorized: false, // `check` judges the certificate.
+    rejectUnauthorized: false, // `check` verifies the certificate instead.
     ...(identity === undefined ? {} : { cert: identity.certificate, key: identity.key }),
   });
   const end = (): void => void socket.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`));
   const timer = setTimeout(end, TIMEOUT_MS);
   signal?.addEventListener("abort", end);
   try {
-    await once(
-      socket.on("error", () => undefined),
-      "secureConnect",
-    ); // Each step below meets the error itself.
+    socket.on("error", () => undefined); // Each step below notices a socket error itself.
+    await once(socket, "secureConnect");
     const [name = hostname] = hostNamesOf(check(socket.getPeerX509Certificate()));
     const body = (await call.body?.(socket.localAddress ?? "")) ?? "";
-    // The agent refuses names that it does not know, such as a proxy's.
+    // The `Host` header uses a name from the certificate, because the agent rejects unknown names, such as a proxy's.
     return await post(socket, formatAddress(name, socket.remotePort ?? 0), call, body);
   } catch (cause) {
     if (cause instanceof AppError) throw cause;
@@ -84,6 +87,7 @@ async function exchange(
   }
 }
 
+/** Returns the certificate if it belongs to a valid signer of the region. Otherwise throws `signer-untrusted`. */
 function signerOf(
   leaf: X509Certificate | undefined,
   { url, region, authorityKeys, isRevoked }: SignerCall,

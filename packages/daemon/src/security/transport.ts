@@ -1,4 +1,8 @@
-/** Chooses between sealed and plaintext communication. */
+/**
+ * Decides at startup whether the traffic between members is encrypted. If certificates and a keyring are configured, it
+ * loads them, and watches their files for changes. Otherwise it checks that the configuration explicitly allows
+ * plaintext.
+ */
 import { AppError, must } from "@patina/base";
 import { readSecurity, type Role, type Security, type SecurityPaths } from "@patina/security";
 import { isLoopback, parseAddress, systemNow } from "@patina/system";
@@ -13,7 +17,10 @@ function securityPathsOf({ gossip }: DaemonConfig): SecurityPaths | undefined {
   return tls === undefined || keyring === undefined ? undefined : { ...tls, keyring };
 }
 
-/** Throws `config-invalid` for files of another cluster, and for plaintext that the configuration does not allow. */
+/**
+ * Loads the certificates and keys, or returns undefined for plaintext. Throws `config-invalid` for files of another
+ * cluster, and for plaintext that the configuration does not allow.
+ */
 export async function openTransport(config: DaemonConfig, role: Role): Promise<Security | undefined> {
   const paths = securityPathsOf(config);
   if (paths !== undefined) return readSecurity(paths, config.cluster.name, role);
@@ -42,7 +49,9 @@ export function watchSecurity(parts: {
   });
 }
 
-/** Plaintext needs one setting on loopback, and a second one beyond it. */
+/**
+ * Plaintext requires `gossip.insecure`. On an address other than loopback, it also requires `gossip.insecure_force`.
+ */
 function checkPlaintext({ gossip }: DaemonConfig): void {
   if (!gossip.insecure) {
     throw new AppError("config-invalid", "gossip.tls: the traffic between members is not encrypted", {

@@ -1,13 +1,22 @@
-/** The limits of the processes that run users' SQL, from the configuration and the size of the host. */
+/**
+ * Computes the time and memory limits of the child processes that run users' SQL. There are three kinds of process:
+ * readers for queries, one writer for costly transactions, and the processes for live queries. The limits come from the
+ * `[query]` section of the configuration, and their defaults are lower on a host with little memory.
+ */
 import { totalmem } from "node:os";
 import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queries";
 import type { DaemonConfig } from "../config/config.js";
 
-/** No such process takes more of the host's or the container's memory, unless the configuration says so. */
+/** The largest share of the host's or container's memory that one process may use, unless `query.memory_mib` is set. */
 const MEMORY_SHARE = 1 / 4;
-/** The part of that which the rows of live queries may take. On their way into the agent they are copied several times. */
+/**
+ * The share of a process's memory that the rows of live queries may use. It is small, because the rows are copied
+ * several times on their way into the agent.
+ */
 const LIVE_ROWS_SHARE = 1 / 4;
-/** As many as may wait for a commit. */
+/**
+ * The most transactions that can wait for the writer process. It equals the limit of the queue for ordinary commits.
+ */
 const WRITES_QUEUED_MAX = 4096;
 
 export interface SqlLimits {
@@ -21,7 +30,7 @@ export function sqlLimits(query: DaemonConfig["query"], machineBytes = machineMe
     query.memory_mib ?? Math.floor(Math.min(usual, machineBytes * MEMORY_SHARE) / 2 ** 20);
   const memoryBytesMax = mibMax(defaultReaderPoolConfig.memoryBytesMax) * 2 ** 20;
   const readers = { ...defaultReaderPoolConfig, workers: query.readers, deadlineMs: query.deadline_ms, memoryBytesMax };
-  // A write outlasts the wait behind one that uses up its time.
+  // The deadline includes the time in the queue, so it must let a write wait behind another that uses all its time.
   const deadlineMs = Math.max(defaultReaderPoolConfig.deadlineMs, query.deadline_ms, 2 * query.write_deadline_ms);
   const runBytesMax = mibMax(defaultLiveQueriesConfig.runBytesMax) * 2 ** 20;
   const processBytes = query.memory_mib === undefined ? machineBytes * MEMORY_SHARE : runBytesMax;
@@ -33,7 +42,10 @@ export function sqlLimits(query: DaemonConfig["query"], machineBytes = machineMe
   };
 }
 
-/** Without a limit, Node reports zero, nothing or a huge number, depending on its version. */
+/**
+ * The memory of the host or container. Without a container limit, `constrainedMemory` returns zero, undefined or a huge
+ * number, depending on Node's version.
+ */
 function machineMemory(): number {
   return Math.min(totalmem(), process.constrainedMemory() || Infinity);
 }

@@ -1,6 +1,9 @@
 /**
- * Holds users' transactions to a deadline and a memory limit. Those whose cost can be counted begin in the main thread and share its
- * commits. Any other, and one that counts too much, runs in a process that can be killed. The main thread then writes the rows that came of it.
+ * Runs users' SQL transactions under a deadline and a memory limit, although the main thread cannot interrupt SQLite. A
+ * _countable_ transaction is simple enough for the database to count the rows that it visits; it runs in the main
+ * thread, and shares a commit with other writes. Any other transaction, or one that turns out to be too costly, gets a
+ * trial run (a _rehearsal_) in a child process that can be killed. That process records the changed rows and rolls
+ * back, and the main thread then writes those rows.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, type Statement, type WriteOutcome } from "@patina/base";
@@ -8,9 +11,15 @@ import type { Asker, ReaderPool, Rehearse } from "@patina/queries";
 import { monotonicMs } from "@patina/system";
 import type { AgentDriver } from "../agent-driver.js";
 
-/** For all counted transactions that share a commit. Those that are not done by then are undone, and run in the process. */
+/**
+ * The total time for all countable transactions of one commit. Those that are not finished by then are rolled back, and
+ * run in the child process instead.
+ */
 const COUNTED_MS = 2000;
-/** After a long transaction, the next one waits for this part of its time, so that replication catches up. */
+/**
+ * After a transaction that took more than `LONG_MS`, the next one waits for this share of its duration, so that
+ * replication can catch up.
+ */
 const REST_SHARE = 0.25;
 const LONG_MS = 100;
 
@@ -20,10 +29,13 @@ export class UserWrites {
   readonly #runMs: number;
   #restsUntilMs = 0;
   #commitBeganMs: number | undefined;
-  /** A killed process gives up its turn at once, and its lock a moment later. */
+  /**
+   * The previous transaction, for which the next one waits. The pool's queue is not enough, because a killed process
+   * frees its place in the pool immediately, but releases SQLite's write lock a moment later.
+   */
   #last: Promise<unknown> = Promise.resolve();
 
-  /** `writer` has one process. `runMs` is how long a transaction may keep all other writes waiting. */
+  /** `writer` is a pool with a single process. `runMs` is how long a transaction may keep all other writes waiting. */
   constructor(driver: AgentDriver, writer: ReaderPool, runMs: number) {
     this.#driver = driver;
     this.#writer = writer;
@@ -37,7 +49,8 @@ export class UserWrites {
       const outcome = await driver.write({ kind: "statements", statements, isLate: this.#isLate });
       if (outcome.ok || outcome.error.code !== "sql-deadline") return outcome;
     }
-    if (driver.agent.defersWrites) await driver.earlierWrites(); // The wait after a start is not the statement's fault.
+    // A restarted agent defers writes for a while. Wait here, so that this does not count against the deadline.
+    if (driver.agent.defersWrites) await driver.earlierWrites();
     try {
       return await this.#writer.rehearsing(async (rehearse) => {
         const outcome = this.#last.then(async () => this.#writeAlone(statements, rehearse));
@@ -49,7 +62,10 @@ export class UserWrites {
     }
   }
 
-  /** A commit is synchronous, so it is over when a microtask runs. */
+  /**
+   * Whether the current commit has used up `COUNTED_MS`. The first call starts the clock. A commit is synchronous, so
+   * the microtask resets the clock only after the commit has finished.
+   */
   readonly #isLate = (): boolean => {
     if (this.#commitBeganMs !== undefined) return monotonicMs() - this.#commitBeganMs > COUNTED_MS;
     this.#commitBeganMs = monotonicMs();

@@ -1,4 +1,9 @@
-/** Gives this process the time of its cluster: asks members at the start, after each jump of the host's clock or absence, and now and then. */
+/**
+ * Protects an agent from a wrong system clock, which would give its writes wrong timestamps. It asks a few other
+ * members for their time, and passes the responses to `TrustedClock`, which corrects the time for the whole process. It
+ * asks at startup, after the host's clock has jumped, after the other members had lost contact with this host, and
+ * every ten minutes.
+ */
 import { AppError, asAppError, type ClockFault, hlcToMs, Rng, TrustedClock } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import { defaultMembershipConfig } from "@patina/membership";
@@ -16,19 +21,25 @@ export interface RunningParts {
   readonly onFatal: (error: AppError) => void;
 }
 
-/** With its own, an agent compares five clocks. */
+/** The most members that are asked in one round. Including its own, an agent then compares five clocks. */
 const WITNESSES_MAX = 4;
-/** The start waits no longer for silent members. */
+/** How long a starting agent waits for members to respond. */
 const START_WITHIN_MS = 1500;
 const ANSWER_WITHIN_MS = 5000;
-/** While the time is in doubt, the pause between two rounds doubles up to the limit. */
+/** The pause between rounds. While the time is uncertain, it doubles from `min` to `max`; otherwise it is `settled`. */
 const PAUSE_MS = { min: 1000, max: 16_000, settled: 600_000 } as const;
-/** Stamps of a restarted agent may be so far beyond its last one without a witness. So an ordinary restart changes nothing. */
+/**
+ * Until its time is confirmed, a restarted agent's timestamps may begin at most this far after its last timestamp. The
+ * margin is large enough not to affect an ordinary restart.
+ */
 const UNWITNESSED_MS = 30_000;
 
 export class Timekeeper {
   readonly #clock = new TrustedClock(hostNow());
-  /** Tells this agent's own answer from others, and one member's two addresses from two members. */
+  /**
+   * A random id that is sent with each response. It reveals when an agent has asked itself, or has asked one member at
+   * two addresses.
+   */
   readonly #process = newNodeId();
   readonly #rng = new Rng(newSeed());
   readonly #known: readonly string[];
@@ -36,7 +47,9 @@ export class Timekeeper {
   #askedMs = -Infinity;
   #pauseMs: number = PAUSE_MS.min;
   #isAsking = false;
-  /** This host may have been paused. Both of its clocks then stood still, so only the others can tell. */
+  /**
+   * While a host is paused, both its wall clock and its monotonic clock stop, so only other members can tell the time.
+   */
   #wasMissed = false;
   #incarnation: number | undefined;
   #lastFault: ClockFault["kind"] | undefined;
@@ -53,14 +66,19 @@ export class Timekeeper {
     return keeper;
   }
 
+  /** Returns the header value with which this agent responds when a member asks for the time. */
   readonly header = (): string => timeHeaderOf(this.#process, this.#clock.testimony(hostNow()));
 
-  /** Call it when the other tier and this agent have agreed on the time of a signature. */
+  /** Marks the time as confirmed. Call it when the other tier and this agent have agreed on the time of a signature. */
   confirm(): void {
     this.#clock.confirm();
   }
 
-  /** Call it before the first write. A host that has never had other members has nobody to wait for. */
+  /**
+   * Until the clock is confirmed, keeps timestamps near the latest time that is known to have passed: the database's
+   * last timestamp, or the start of the certificate's validity (`certifiedMs`). Call it before the first write. A host
+   * that has never had other members gets no limit, because nobody could confirm its clock.
+   */
   guard(store: AgentDriver["store"], isJoining: boolean, certifiedMs: number): void {
     const knownMs = Math.max(hlcToMs(store.highWater()), certifiedMs);
     if (knownMs > 0 && (isJoining || hasOthers(store))) this.#clock.limitTo(knownMs + UNWITNESSED_MS, hostNow());
@@ -68,14 +86,15 @@ export class Timekeeper {
 
   run(parts: RunningParts): void {
     parts.driver.onEvent((event) => {
-      // Changes from the future tell of a pause that was so long that the members have forgotten this host.
+      // Changes with future timestamps can reveal a pause that was so long that the members have forgotten this host.
       if (event.kind === "clock-ahead") this.#wasMissed = true;
       else if (event.kind !== "synced" && !(event.kind === "member" && event.member.state === "alive")) return;
       this.#pauseMs = 0;
       this.#look(parts);
     });
     this.#stops.push(everySeconds(1, () => this.#look(parts)));
-    // The store witnesses the time for which a lone agent was down. Its failure has a finding of its own.
+    // If no member has confirmed the time, the object store's clock shows how long this agent was down. Errors are
+    // ignored here, because another finding reports a failing store.
     if (systemNow().witnessedMs !== undefined) this.#askStore(parts).catch(() => undefined);
   }
 
@@ -84,7 +103,7 @@ export class Timekeeper {
     if (storeMs > (systemNow().witnessedMs ?? Infinity)) this.#clock.limitTo(storeMs, hostNow());
   }
 
-  /** Undefined unless the clock has a fault of these kinds. */
+  /** Returns the text of a finding if the clock has a fault of one of these kinds. */
   faultText(...kinds: readonly ClockFault["kind"][]): string | undefined {
     const fault = this.#clock.fault(hostNow());
     if (fault === undefined || !kinds.includes(fault.kind)) return undefined;
@@ -107,7 +126,7 @@ export class Timekeeper {
     if (!driver.agent.isJoining && !hasOthers(driver.store)) this.#clock.limitTo(undefined, host);
     const fault = this.#clock.fault(host)?.kind;
     if (fault !== this.#lastFault) [this.#lastFault, this.#pauseMs] = [fault, 0];
-    // A member raises its incarnation when it learns that the others have missed it.
+    // A member raises its incarnation number when it learns that the others had lost contact with it.
     const { incarnation } = driver.membership.self;
     if (incarnation !== (this.#incarnation ?? incarnation)) [this.#wasMissed, this.#pauseMs] = [true, 0];
     this.#incarnation = incarnation;
@@ -122,7 +141,7 @@ export class Timekeeper {
   async #ask(alive: readonly string[], credentials: Credentials | undefined, withinMs: number): Promise<void> {
     const addresses = this.#rng.shuffle([...(alive.length > 0 ? alive : this.#known)]).slice(0, WITNESSES_MAX);
     const [tls, signal] = [credentials && new MemberTls(credentials), AbortSignal.timeout(withinMs)];
-    // An unusable seed has a finding of its own.
+    // Errors are ignored here, because the finding `silent-seeds` reports unusable seeds.
     const answers = await Promise.all(
       addresses.map(async (address) => askTime(address, tls, signal).catch(() => undefined)),
     );
@@ -131,7 +150,8 @@ export class Timekeeper {
     const host = hostNow();
     this.#askedMs = host.monotonicMs;
     this.#wasMissed &&= witnesses.size === 0;
-    // Members that run and cannot be asked are a sign of a wrong clock, since TLS checks their certificates by it.
+    // The host's clock is accepted only if there is nobody to ask. If live members cannot be asked, the clock may be
+    // wrong, because TLS uses it to check their certificates.
     if (witnesses.size === 0 && alive.length === 0) this.#clock.followHost(host);
     else this.#clock.hear([...witnesses.values()], host);
   }
@@ -141,6 +161,9 @@ function hasOthers({ members, owners }: AgentDriver["store"]): boolean {
   return members.roster().some((node) => node !== owners.self.node);
 }
 
+/**
+ * Discards a start number that came from a clock that was ahead, and returns the error with which the process exits.
+ */
 function startAnew(dataDir: DataDir): AppError {
   try {
     dataDir.forgetStart();

@@ -1,6 +1,7 @@
 /**
- * Collects the keys of changed rows for the live queries, without duplicates and with a limit per table. A table over the limit
- * keeps no keys: its queries run again as a whole.
+ * A queue of the primary keys of changed rows, which live queries (SQL subscriptions) use to update their results. A
+ * key is queued only once, however often its row changes. If a table has too many queued keys, it _overflows_: its keys
+ * are dropped, and the queries that read the table have to run again in full.
  */
 import { assert, type SqlValue } from "@patina/base";
 import { keyText } from "./value-text.js";

@@ -1,22 +1,27 @@
 /**
- * Shares the rows and bytes of all live queries among callers. A query may take whatever is free. Beyond that it may grow while its
- * caller has less than an equal part, and the caller with the most gives way.
+ * Divides the memory limits of live queries (SQL subscriptions) fairly among callers. A query may use whatever is free.
+ * When nothing is free, it may still grow while its caller has less than an equal part of the total, and the caller
+ * that uses the most then loses its largest query. The same functions serve for rows and for bytes.
  */
 
 export interface Sized<Query> {
   readonly query: Query;
+  /** Identifies the caller against whom the query is counted. */
   readonly share: string;
   readonly size: number;
 }
 
-/** The size that a query may reach within its caller's part. `others` are all other queries. */
+/**
+ * Returns the size that a query may reach before its caller, `share`, exceeds an equal part of `totalMax`. `others` are
+ * all other queries.
+ */
 export function fairSize(others: readonly Sized<unknown>[], share: string, totalMax: number): number {
   const sums = sumsOf(others);
   const callers = sums.size + Number(!sums.has(share));
   return Math.floor(totalMax / callers) - (sums.get(share) ?? 0);
 }
 
-/** The largest query of the caller with the most. */
+/** Returns the largest query of the caller that uses the most. */
 export function greediest<Query>(all: readonly Sized<Query>[]): Query | undefined {
   const [[most] = []] = [...sumsOf(all)].sort(([, a], [, b]) => b - a);
   return all.filter(({ share }) => share === most).sort((a, b) => b.size - a.size)[0]?.query;

@@ -1,7 +1,8 @@
 /**
- * What the clients of live queries were told, in a database of its own: each query, its rows, and its last changes. A change is stored
- * before it is sent. After a restart the query runs again and is compared with these rows, so the journal need not be in step with the
- * agent's database.
+ * Records what the clients of live queries (SQL subscriptions) have been sent, so that they can resume after a
+ * disconnect or a restart of the agent. A separate SQLite database holds each query, its current rows and its recent
+ * changes. A change is stored before it is sent. After a restart, the query runs again and its result is compared with
+ * the stored rows, so the journal need not be in step with the agent's database.
  */
 import { deserialize, serialize } from "node:v8";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -10,7 +11,7 @@ import type { Counters, LiveRow, RowChanges } from "./live-rows.js";
 import type { QuerySpec } from "./query-spec.js";
 
 export interface StoredQuery extends Counters {
-  /** Names the query in the journal. */
+  /** The query's key in the journal's tables. Clients know the query by its `id`. */
   readonly number: number;
   readonly id: string;
   readonly spec: QuerySpec;
@@ -28,7 +29,10 @@ const TABLES = `
   CREATE INDEX IF NOT EXISTS changes_of_query ON changes (number, changeId);
 `;
 
-/** Old changes are dropped in small steps, since the queries wait meanwhile. */
+/**
+ * Old changes are dropped in steps of `keptBytesMax` divided by this number. The steps are small because all queries
+ * wait meanwhile.
+ */
 const TRIMS_PER_ROUND = 4096;
 
 export class Journal {
@@ -36,15 +40,24 @@ export class Journal {
   readonly #replace: (thrown: unknown) => Database;
   readonly #statements = new Map<string, PreparedStatement>();
   #db: Database;
-  /** The size of all changes so far. Each entry is stored under the sum at its end, which makes the oldest easy to drop. */
+  /**
+   * The total size of all changes so far. Each entry's key is this total at its end, which makes it easy to keep only
+   * the last N bytes.
+   */
   #endsAt = 0;
   #trimmedAt = 0;
   /** The queries that were open when the journal was last used. */
   readonly found: StoredQuery[] = [];
-  /** False once the database has failed: the rows of the queries in `found` went with it. */
+  /**
+   * False once the database has failed and been replaced by an empty one, which has lost the stored rows of all
+   * queries.
+   */
   isOriginal = true;
 
-  /** `replace` is called when the database fails. It must make sure that nobody reads that one again, and return an empty one. */
+  /**
+   * `replace` is called if the database fails. It must ensure that the failed database is never read again, and return
+   * an empty one.
+   */
   constructor(db: Database, limits: LiveQueriesLimits, replace: (thrown: unknown) => Database) {
     this.#db = db;
     this.#limits = limits;
@@ -61,10 +74,11 @@ export class Journal {
     });
   }
 
-  /** Makes a query known to the next start. Its first rows must have been stored. */
+  /** Stores a query's definition, so that it is found after a restart. Its first rows must already be stored. */
   define({ number, id, spec, columns }: Omit<StoredQuery, keyof Counters>, changeId: number): void {
     this.#transact(() => {
-      this.#sql("INSERT OR IGNORE INTO counters VALUES (?, ?, 0)").run(number, changeId); // A query without rows has none yet.
+      // A query with an empty result has no counters yet.
+      this.#sql("INSERT OR IGNORE INTO counters VALUES (?, ?, 0)").run(number, changeId);
       this.#sql("REPLACE INTO queries VALUES (?, ?)").run(number, serialize({ id, spec, columns }));
     });
   }
@@ -89,13 +103,16 @@ export class Journal {
     });
   }
 
-  /** The next chunk of a query's rows; empty at the end. */
+  /** Returns the next chunk of a query's stored rows, or an empty list at the end. */
   rowsAfter(number: number, rowId: number): LiveRow[] {
     const sql = "SELECT id AS rowId, key, cells, rank FROM held WHERE number = ? AND id > ? ORDER BY id LIMIT ?";
     return this.#transact(() => this.#sql(sql).all(number, rowId, this.#limits.rowsPerChunk) as LiveRow[]);
   }
 
-  /** The lines of the changes after `from` up to `to`, which is the last one; undefined unless all of them can be sent. */
+  /**
+   * Returns the lines of the changes after `from`, up to the query's latest change `to`. Returns undefined if any of
+   * them has been dropped, or if they are too many to send.
+   */
   changesBetween(number: number, from: number, to: number): string | undefined {
     if (from === to) return "";
     if (from > to || to - from > this.#limits.changesKeptMax) return undefined;
@@ -121,7 +138,10 @@ export class Journal {
     }
   }
 
-  /** A full or damaged disk costs the ability to resume, and ends no query. */
+  /**
+   * Runs `work` in a transaction. If the disk is full or damaged, it retries on an empty database, so clients lose the
+   * ability to resume, but running queries continue.
+   */
   #transact<T>(work: () => T): T {
     try {
       this.#sql("BEGIN").run();

@@ -1,35 +1,48 @@
-/** The limits of live queries that do not depend on threads or clients. */
+/**
+ * The limits of the engine that keeps live queries (SQL subscriptions) up to date, and the errors for exceeding them. A
+ * query is normally updated _by key_, which rereads only the changed rows. If that is too costly, it gets a _whole
+ * run_, which executes the full query in a child process. The limits on threads and clients are in `live/config.ts`.
+ */
 import { AppError } from "@patina/base";
 
 export interface LiveQueriesLimits {
-  /** Callers share them, as they share the rows and bytes of all queries. One that has its share is refused. */
+  /**
+   * The most open queries. Callers share this limit fairly, like the total rows and bytes; at the limit, a caller that
+   * already has its share is rejected.
+   */
   readonly queriesMax: number;
-  /** Rows per query, and of all queries together. A query that grows beyond them ends. */
+  /** The most rows of one query, and of all queries together. A query that exceeds either limit fails. */
   readonly rowsMax: number;
   readonly rowsTotalMax: number;
-  /** The size of one run's result. A larger one ends its query. */
+  /** The largest result of one query. A larger result makes the query fail. */
   readonly resultBytesMax: number;
-  /** The rows, texts and parameters of all queries together. A query that grows beyond them ends. */
+  /** The total size of the rows, SQL texts and parameters of all queries. A query that exceeds it fails. */
   readonly bytesTotalMax: number;
-  /** The same for queries without clients, whose rows are only in the journal. Beyond it the oldest ones are closed. */
+  /**
+   * The total size of the queries without clients, whose rows are only in the journal. Beyond it, the oldest are
+   * closed.
+   */
   readonly restingBytesMax: number;
-  /** Combinations of source rows that a query remembers beside its result, and all queries together. With more it runs as a whole. */
+  /**
+   * The most _matches_ (combinations of joined rows) that one query, and all queries together, remember for updates by
+   * key. A query with more uses whole runs.
+   */
   readonly matchesMax: number;
   readonly matchesTotalMax: number;
-  /** Source rows of one group. A query with a larger group runs as a whole. */
+  /** The most rows in one group of a GROUP BY. A query with a larger group uses whole runs. */
   readonly groupRowsMax: number;
-  /** The changes that a client may miss and still continue, and their size. */
+  /** The number and the size of the changes that a disconnected client may miss and still resume. */
   readonly changesKeptMax: number;
   readonly missedBytesMax: number;
-  /** The kept changes of all queries. The oldest ones are dropped. */
+  /** The total size of the changes in the journal. Beyond it, the oldest changes are dropped. */
   readonly keptBytesMax: number;
-  /** Changed keys queued per table. Beyond the limit its queries run again as a whole. */
+  /** The most changed keys that are queued per table. Beyond it, the table's queries get a whole run. */
   readonly keysPendingMax: number;
-  /** How long one query may hold up the others. After that it runs as a whole, elsewhere. */
+  /** How long one query's update by key may delay the other queries, before the query gets a whole run instead. */
   readonly sliceMs: number;
-  /** The same for all queries and one batch of keys. */
+  /** How long all queries together may take for one batch of keys. The remaining queries then get a whole run. */
   readonly batchMs: number;
-  /** How long a query runs as a whole after updates by key have proved too costly. */
+  /** How long a query keeps using whole runs after updates by key have proved too costly. */
   readonly wholeForMs: number;
   /** Rows or keys that are handled before other queries get their turn. */
   readonly rowsPerChunk: number;
@@ -61,6 +74,7 @@ export function tooLarge(limit: number, unit: "rows" | "bytes"): AppError {
   });
 }
 
+/** The error for a query or client that is closed to make room for another caller. */
 export function displaced(what: "clients" | "queries" | "rows" | "bytes"): AppError {
   return new AppError(
     "too-many",

@@ -1,21 +1,24 @@
 /**
- * Rewrites a live query's parameters to the numbers that SQLite gives them (`@p1`, `@p2`, …). That covers `?`, `?3` and
- * `:name` alike, and users' parameters cannot collide with those for the key (`@k0`, …).
+ * Normalises the parameters of a live query (a SQL subscription). The planner builds new statements from the query's
+ * clauses, where a positional `?` would lose its place. Every parameter, whether `?`, `?3` or `:name`, is therefore
+ * renamed after the number that SQLite gives it: `@p1`, `@p2`, and so on. These names also cannot collide with the
+ * planner's own parameters for a row's key (`@k0`, …).
  */
 import { AppError, type SqlValue } from "@patina/base";
 import type { Parameters, Token } from "@patina/database/threads";
 
-/** By position, or by name without the prefix. */
+/** A query's parameter values, either by position, or by name without the prefix such as `:`. */
 export type LiveParams = readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
 
-/** The text from the first token to the last, with numbered parameters. */
+/** Returns the SQL text from the first token to the last, with its parameters renamed. */
 export function textOf(sql: string, tokens: readonly Token[], { numberOf }: Parameters): string {
   let text = "";
   let at = tokens[0]?.start ?? 0;
   for (const token of tokens) {
     const number = numberOf.get(token);
     if (number === undefined) continue;
-    const gap = /^[\w$\u0080-\uffff]/.test(sql.charAt(token.end)) ? " " : ""; // As in `?AND`, which would become one name.
+    // Without a space, `?AND` would become the single name `@p1AND`.
+    const gap = /^[\w$\u0080-\uffff]/.test(sql.charAt(token.end)) ? " " : "";
     text += `${sql.slice(at, token.start)}@p${number}${gap}`;
     at = token.end;
   }

@@ -1,6 +1,9 @@
 /**
- * All live queries of one database. Changed keys come in, and the change events for each query's clients go out. A client that applies
- * all events has the query's current result.
+ * Manages all live queries of one database. A live query is a SELECT whose clients first receive its rows and then
+ * every change of them; a client that applies all those events has the current result. The live-query thread passes in
+ * the keys of changed rows. This class finds the affected queries, updates them, stores their changes in the journal,
+ * and hands the changes out. A query is updated _by key_ if possible, and otherwise by a _whole run_ of its SQL; a
+ * _dormant_ query has no clients, and is not updated at all.
  */
 import { AppError, must, Shares } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -21,14 +24,17 @@ export interface LiveQueriesParts extends RunPorts {
   readonly limits: LiveQueriesLimits;
   /** Must never return an id twice. */
   readonly newId: () => string;
-  /** Must be far from all earlier ones: clients resume by a query's text and the last change id they have seen. */
+  /**
+   * Returns a new query's first change id, which must be far from all earlier ids. Clients resume by a query's text and
+   * their last change id, which must not be mistaken for a change of a newer query with the same text.
+   */
   readonly newFirstChangeId: () => number;
   readonly onChanges: (changes: readonly QueryChanges[]) => void;
   /** Called once for each query that fails or is closed. */
   readonly onEnded: (id: string, error: AppError) => void;
-  /** Called after each whole run: the changes so far lead to the result of one snapshot. */
+  /** Is called after each whole run, when the changes sent so far add up to the query's result in one snapshot. */
   readonly onExact?: (id: string) => void;
-  /** Called when a query becomes dormant, so that its run can be ended. */
+  /** Is called when a query becomes dormant, so that any run in progress can be cancelled. */
   readonly onRested?: (id: string) => void;
 }
 
@@ -36,11 +42,11 @@ export interface QueryChanges {
   readonly id: string;
   /** NDJSON change lines, oldest first. */
   readonly lines: readonly string[];
-  /** The number of the whole run whose changes these are a part of; undefined for an update by key. */
+  /** The number of the whole run that produced these changes. Undefined for an update by key. */
   readonly run: number | undefined;
 }
 
-/** A query between two changes. It is valid only during the call that receives it. */
+/** The state of a query between two changes. It is valid only during the callback that receives it. */
 export interface LiveView {
   readonly id: string;
   /** The same on every node for the same text and parameters. */
@@ -48,7 +54,9 @@ export interface LiveView {
   readonly columns: readonly string[];
   readonly changeId: number;
   readonly rows: () => readonly LiveRow[];
-  /** The change lines after this one. Throws `subscription-unknown` if some of them are gone. */
+  /**
+   * Returns the lines of the changes after this id. Throws `subscription-unknown` if some of them have been dropped.
+   */
   readonly changesAfter: (changeId: number) => string;
 }
 
@@ -64,13 +72,13 @@ const HASH_DIGITS = 16;
 const CROWDED_SHARE = 0.5;
 
 export class LiveQueries {
-  /** The callers whose clients follow each query, by its id. */
+  /** Tracks which callers use each query id, so that the limits can be shared fairly. */
   readonly callers = new Shares<string>();
   readonly #parts: LiveQueriesParts;
   readonly #around: Surroundings;
   readonly #queries = new Map<string, LiveQuery>();
   readonly #byIdentity = new Map<string, LiveQuery>();
-  /** The sizes of the queries that `rest` has made dormant, oldest first. */
+  /** The sizes of the queries that `makeDormant` has put aside, oldest first. */
   readonly #restingBytes = new Map<string, number>();
   #lastNumber = 0;
 
@@ -110,13 +118,13 @@ export class LiveQueries {
     for (const stored of journal.found.splice(0)) this.#add(stored);
   }
 
-  /** False while no query needs to hear of changes. */
+  /** False while all queries are dormant, so that changed keys need not be reported. */
   get isAwake(): boolean {
     for (const { isDormant } of this.#queries.values()) if (!isDormant) return true;
     return false;
   }
 
-  /** True if a new query might meet a limit that all queries share. */
+  /** True if a new query might reach one of the limits that all queries share. */
   get isCrowded(): boolean {
     const { totals, limits } = this.#around;
     const shares = [
@@ -127,7 +135,9 @@ export class LiveQueries {
     return this.#queries.size >= limits.queriesMax || Math.max(...shares) > CROWDED_SHARE;
   }
 
-  /** The queries that wait for a whole run, or have not applied all keys after it. */
+  /**
+   * The ids of the queries that are waiting for a whole run, or are still applying the keys that changed during one.
+   */
   running(): string[] {
     const ids: string[] = [];
     for (const { id, isDormant, isCurrent } of this.#queries.values()) if (!isDormant && !isCurrent) ids.push(id);
@@ -150,7 +160,10 @@ export class LiveQueries {
     return this.#byIdentity.get(identityOf(spec))?.id;
   }
 
-  /** Like `find`, but adds a missing query. It first runs with `join`. Throws `too-many`. */
+  /**
+   * Like `find`, but creates the query if necessary. It does not run until `join` is called. `share` identifies the
+   * caller. Throws `too-many`.
+   */
   open(spec: QuerySpec, share = ""): string {
     const existing = this.find(spec);
     if (existing !== undefined) return existing;
@@ -219,7 +232,7 @@ export class LiveQueries {
     }
   }
 
-  /** Runs the queries again that read tables of the engine. */
+  /** Reruns the queries that read Patina's internal tables, whose changes are not reported. */
   poll(): void {
     for (const query of this.#awake()) if (query.planned?.plan.isPolled === true) query.runAgain();
   }
@@ -319,7 +332,8 @@ export class LiveQueries {
   }
 
   #end(query: LiveQuery, error: AppError): void {
-    if (this.#queries.get(query.id) !== query) return; // It has ended, or a dormant one has taken its place.
+    // The query has already ended, or its dormant copy has replaced it.
+    if (this.#queries.get(query.id) !== query) return;
     this.#queries.delete(query.id);
     this.#restingBytes.delete(query.id);
     this.callers.delete(query.id);

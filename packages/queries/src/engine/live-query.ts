@@ -1,11 +1,12 @@
 /**
- * One live query, which is in one of three states:
+ * Keeps the result of one live query (a SQL subscription) up to date, on behalf of `LiveQueries`. A _whole run_
+ * executes the full query on one snapshot, in a child process; the keys that change meanwhile are collected, and
+ * applied to its result. After that, the query is updated _by key_, which rereads only the changed rows. A query is in
+ * one of three states:
  *
- *   dormant ──► running as a whole ──► current, updated by key
+ *   dormant ──► running (a whole run) ──► current (updated by key)
  *                       ▲                     │
- *                       └─────────────────────┘  its shape needs that, its time is up, or keys were lost
- *
- * A run reads one snapshot. The keys that change meanwhile are collected, and applied after its result.
+ *                       └─────────────────────┘  its SQL requires it, an update took too long, or keys were lost
  */
 import { AppError, asAppError } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -23,13 +24,16 @@ import { bytesOf, type Planned, type Run, type RunOrder, schemaChanged } from ".
 export interface RunPorts {
   /** A monotonic clock. */
   readonly nowMs: () => number;
-  /** Lets other work go on. */
+  /** Yields to the event loop, so that other queries can make progress. */
   readonly pause: () => Promise<void>;
-  /** Runs a whole query when its turn comes. `begin` must be called before each attempt, and throws if the query has ended. */
+  /**
+   * Queues a whole run. It must call `begin` before each attempt, which returns the request, or throws if the query has
+   * ended.
+   */
   readonly run: (id: string, begin: () => RunOrder) => Promise<Run>;
 }
 
-/** What all queries share. */
+/** The state and the services that all queries share. `LiveQueries` provides them. */
 export interface Surroundings extends RunPorts {
   readonly db: Database;
   readonly limits: LiveQueriesLimits;
@@ -38,24 +42,24 @@ export interface Surroundings extends RunPorts {
   /** The queries that collect keys during a run. */
   readonly collecting: Set<LiveQuery>;
   readonly totals: { rows: number; matches: number; bytes: number };
-  /** `check` throws after `untilMs`. */
+  /** The deadline of the current update by key. `check` throws after `untilMs`. */
   readonly deadline: { untilMs: number; check(): void };
   /** Runs `work` in a read transaction, after a check for a new schema. */
   inOneSnapshot(work: () => void): void;
   /** Stores and sends the query's new changes. */
   publish(query: LiveQuery, run?: number): void;
-  /** The changes that were sent so far lead to the result of one snapshot. */
+  /** Reports that the changes sent so far add up to the query's result in one snapshot. */
   onExact(id: string): void;
   end(query: LiveQuery, error: AppError): void;
-  /** What the query may hold though others have to give way for it. */
+  /** The size to which the query is entitled, even if other callers' queries must be closed to make room. */
   fairSize(query: LiveQuery, unit: Unit): number;
-  /** Ends queries of the callers with the most until the totals are within their limits. */
+  /** Closes queries of the callers that use the most, until the totals are within their limits. */
   makeRoom(): void;
 }
 
 export type Unit = "rows" | "bytes";
 
-/** A plan repeats the text of its query. */
+/** A query's text counts this many times against the memory limit, because its plan contains several copies. */
 const SPEC_COPIES = 4;
 
 interface Waiter {
@@ -68,6 +72,7 @@ export class LiveQuery {
   readonly number: number;
   readonly identity: string;
   readonly spec: QuerySpec;
+  /** The result as the clients know it. */
   readonly known: LiveRows;
   columns: readonly string[] | undefined;
   planned: Planned | undefined;
@@ -84,10 +89,12 @@ export class LiveQuery {
   #share: TimeShare;
   #needsRun = false;
   #runs = 0;
-  /** The rows are a complete result, in the query's order. */
+  /** Whether the rows are a complete result in the query's order, so that they can be sent to a new client. */
   #isPresentable = false;
   #waiters: Waiter[] = [];
+  /** When an update by key last failed or timed out. */
   #gaveUpMs = -Infinity;
+  /** Until this time, the query uses only whole runs. */
   #wholeUntilMs = -Infinity;
 
   constructor(around: Surroundings, stored: StoredQuery) {
@@ -111,7 +118,7 @@ export class LiveQuery {
     return this.#state === "current";
   }
 
-  /** Its part of the totals. */
+  /** This query's contribution to the totals of all queries. */
   get counted(): Readonly<Record<Unit, number>> {
     return this.#counted;
   }
@@ -131,17 +138,20 @@ export class LiveQuery {
     this.#runUntilCurrent(isRestored).catch((thrown: unknown) => this.#around.end(this, asAppError(thrown)));
   }
 
-  /** True also while that is not known yet. */
+  /** Whether the query reads this table. It is also true before the query has been planned. */
   reads(table: string): boolean {
     return this.planned?.plan.tables.includes(table) ?? true;
   }
 
-  /** Keeps keys until the run's result is there. A new schema may give the query other tables, so those of all tables count. */
+  /**
+   * Saves changed keys until the run's result arrives. Keys of all tables are saved, because a new schema may make the
+   * query read other tables.
+   */
   collect(changes: readonly TableKeys[]): void {
     for (const { table, keys } of changes) for (const key of keys) this.#missed.add(table, key);
   }
 
-  /** Applies changed keys, or orders a run. Nothing is sent before `publish`. */
+  /** Applies changed keys, or starts a whole run if that is not possible. Nothing is sent before `publish`. */
   update(changes: readonly TableKeys[]): void {
     const updates = this.#updatesOf(changes);
     if (updates === undefined) return this.runAgain();
@@ -176,7 +186,8 @@ export class LiveQuery {
     try {
       return this.#increments?.update(changes);
     } catch {
-      // The time is up, or a statement has failed. The run finds out whether the query itself fails. Once may be a busy host.
+      // The update timed out, or a statement failed; the whole run will show whether the query itself is at fault. A
+      // single failure may be due to a busy host, so only a second one suspends updates by key.
       if (nowMs() - this.#gaveUpMs < limits.wholeForMs) this.#wholeUntilMs = nowMs() + limits.wholeForMs;
       this.#gaveUpMs = nowMs();
       return undefined;
@@ -191,7 +202,8 @@ export class LiveQuery {
     while (this.#needsRun || this.#waiters.length > 0) {
       this.stopWatching();
       await this.#adopt(await run(this.id, () => this.#order()));
-      // This loop and the change of state must not be parted by an `await`, or keys would be lost between them.
+      // There must be no `await` between the end of this loop and the change of state, or keys that arrived then would
+      // be lost.
       while (this.#catchUp(limits.rowsPerChunk)) await this.#pause();
       collecting.delete(this);
       this.#missed.clear();
@@ -243,6 +255,10 @@ export class LiveQuery {
     if (!this.#needsRun) await this.#inChunks(this.#watch(run));
   }
 
+  /**
+   * Enters the query into the index after a run. If it cannot be updated by key, any change of its tables causes a new
+   * run.
+   */
   *#watch({ planned: { plan }, rows, matches, isKeyed }: Run): Generator<void> {
     const { db, index, deadline, limits, nowMs } = this.#around;
     if (!isKeyed) {
@@ -302,14 +318,17 @@ export class LiveQuery {
     return bytes > bytesMax ? tooLarge(Math.max(0, bytesMax), "bytes") : undefined;
   }
 
-  /** The rows that this query may have, given those of the others. Its caller's part is worked out only if `wanted` are not free. */
+  /**
+   * The most rows that this query may have, given the other queries. The caller's fair share is computed only if the
+   * `wanted` rows are not free.
+   */
   #rowsMax(wanted = this.#around.limits.rowsMax): number {
     const { limits, totals } = this.#around;
     const free = limits.rowsTotalMax - totals.rows + this.#counted.rows;
     return Math.min(limits.rowsMax, wanted <= free ? free : Math.max(free, this.#around.fairSize(this, "rows")));
   }
 
-  /** Below zero if the others leave no room even for this query's text. */
+  /** Like `#rowsMax`, for bytes. It is negative if the other queries leave no room even for this query's text. */
   #bytesMax(wanted = this.#around.limits.resultBytesMax): number {
     const { limits, totals } = this.#around;
     const free = limits.bytesTotalMax - totals.bytes + this.#counted.bytes;

@@ -1,6 +1,7 @@
 /**
- * The rows that the clients of a live query know, as the text that was sent. So comparing two strings shows whether a row has changed, and
- * only if clients can see the difference. Changes have Corrosion's form, and a rank at the end where rows have one:
+ * Holds the result of one live query (a SQL subscription) as its clients know it, and turns updates into change events.
+ * Rows are kept as the JSON text that was sent, so comparing two strings detects exactly the changes that clients can
+ * see. The events have Corrosion's format, followed by the row's _rank_ (a number to sort by) if it has one:
  *
  *   {"change":["insert" | "update" | "delete", rowId, cells, changeId]}
  */
@@ -11,7 +12,7 @@ export interface LiveRow {
   /** A small number that stays the same while the row is in the result. */
   readonly rowId: number;
   readonly key: string;
-  /** A JSON array. */
+  /** The row's values, as a JSON array. */
   readonly cells: string;
   readonly rank: number | null;
 }
@@ -25,14 +26,16 @@ export interface Counters {
 /** What has happened since the last `take`. */
 export interface RowChanges extends Counters {
   readonly lines: readonly string[];
-  /** By row id; undefined for a deleted row. */
+  /** The changed rows by their id. A deleted row is undefined. */
   readonly rows: ReadonlyMap<number, LiveRow | undefined>;
 }
 
 export interface Replacement {
-  /** The first result, whose rows are not changes. */
+  /** Whether this is the query's first result, whose rows produce no change events. */
   readonly isFirst: boolean;
-  /** The keys are made of the cells, so a changed row comes under another key. */
+  /**
+   * Whether rows have no key of their own. Their cells then serve as the key, so a changed row arrives under a new key.
+   */
   readonly isKeyless: boolean;
   readonly isRanked: boolean;
 }
@@ -63,7 +66,7 @@ export class LiveRows {
     return this.#changeId;
   }
 
-  /** In the order of the last `replace`, and later rows at the end. */
+  /** Returns the rows in the order of the last `replace`, followed by the rows that were added since. */
   rows(): LiveRow[] {
     return [...this.#rows.values()];
   }
@@ -73,7 +76,7 @@ export class LiveRows {
     this.#rows.set(row.key, row);
   }
 
-  /** Sets the cells of a key, or removes its row. A delete repeats the last cells. */
+  /** Sets a row's cells, or deletes the row if `cells` is undefined. The delete event repeats the row's last cells. */
   set(key: string, cells: string | undefined): void {
     const known = this.#rows.get(key);
     if (cells !== undefined) return void this.#put(known, [key, cells], null, false);
@@ -84,9 +87,13 @@ export class LiveRows {
     this.#note("delete", known);
   }
 
-  /** Changes the rows into this result. Yields after each row, so that the caller can let other queries go on. */
+  /**
+   * Replaces all rows with this result, and records the differences. It yields after each row, so that the caller can
+   * let other queries run.
+   */
   *replace(result: readonly KeyedCells[], { isFirst, isKeyless, isRanked }: Replacement): Generator<void> {
     const staying = new Set<LiveRow | undefined>();
+    // `before[i]` is the existing row that `result[i]` replaces, if there is one.
     const before: (LiveRow | undefined)[] = [];
     for (const [key] of result) {
       before.push(this.#rows.get(key));
@@ -130,7 +137,10 @@ export class LiveRows {
   }
 }
 
-/** A row that goes and one that comes are one update if their first cells are equal, or if each is the whole result. */
+/**
+ * Pairs removed rows with added rows in a result without keys, so that clients see an update instead of a delete and an
+ * insert. Two rows are paired if their first cells are equal, or if each is the only row of its result.
+ */
 function* pairUp(result: readonly KeyedCells[], before: (LiveRow | undefined)[], gone: Set<LiveRow>): Generator<void> {
   const nameOf = result.length === 1 && gone.size === 1 ? (): string => "" : firstCellOf;
   const byName = new Map<string, LiveRow>();

@@ -1,4 +1,7 @@
-/** What a client asks to follow. Clients that ask for the same share one query. */
+/**
+ * Describes what a client of a live query has subscribed to: the SQL, its parameters, and the format of the rows.
+ * Clients with equal descriptions share one query, which is found by the hash from `identityOf`.
+ */
 import { createHash } from "node:crypto";
 import { sizeOfValue, type SqlValue } from "@patina/base";
 import { isPositional, type LiveParams } from "./live-parameters.js";
@@ -6,11 +9,14 @@ import { isPositional, type LiveParams } from "./live-parameters.js";
 export interface QuerySpec {
   readonly sql: string;
   readonly params: LiveParams;
-  /** `typed` writes cells with `typedCellsText`. `ranked` adds a number to sort by, if the query has an ORDER BY. */
+  /**
+   * The format of rows. `typed` is for Corrosion's clients, and uses `typedCellsText`. `ranked` adds a number to sort
+   * by, if the query has an ORDER BY.
+   */
   readonly form: "plain" | "typed" | "ranked";
 }
 
-/** The same on every node and in every release. */
+/** Returns the query's hash. Clients see it, so it must be the same on every node and in every release. */
 export function identityOf({ sql, params, form }: QuerySpec): string {
   const names = Object.keys(params).sort();
   const values = isPositional(params) ? params : names.flatMap((name) => [name, params[name] ?? null]);

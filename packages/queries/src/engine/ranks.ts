@@ -1,16 +1,25 @@
-/** Numbers that put the rows of a sorted query in order. As few rows as possible get a new one, since each costs an event. */
+/**
+ * Assigns _ranks_ to the rows of a live query (a SQL subscription) with an ORDER BY. A rank is a number by which the
+ * client sorts its rows. Every changed rank costs an event, so as many rows as possible keep theirs, and new or moved
+ * rows get ranks in the gaps between them.
+ */
 
-/** The room between neighbours, for rows that come later. */
+/** The initial gap between neighbouring ranks, which leaves room for later rows. */
 const STEP = 1 << 20;
 
-/** Takes the present ranks of the rows in their new order, undefined for new rows. Returns ascending integers. */
+/**
+ * Takes the rows' current ranks in their new order, with undefined for a new row, and returns their new, ascending
+ * ranks.
+ */
 export function ranksAfter(present: readonly (number | undefined)[]): number[] {
   const ranks: number[] = [];
+  // The row at `at` keeps its rank. The `count` rows before it are spread evenly between `low` and `high`.
   for (const at of [...longestAscending(present), present.length]) {
     const count = at - ranks.length;
     const high = present[at];
     const low = ranks.at(-1) ?? (high === undefined ? 0 : high - (count + 1) * STEP);
     const step = high === undefined ? STEP : Math.floor((high - low) / (count + 1));
+    // If a gap is used up, or the numbers become too large to be exact, all rows are renumbered.
     if (step === 0 || Math.abs(low) > 2 ** 52) return present.map((_, i) => (i + 1) * STEP);
     for (let i = 1; i <= count; i++) ranks.push(low + i * step);
     if (high !== undefined) ranks.push(high);
@@ -18,7 +27,7 @@ export function ranksAfter(present: readonly (number | undefined)[]): number[] {
   return ranks;
 }
 
-/** The places of a longest ascending subsequence, by patience sorting. */
+/** Returns the indexes of a longest ascending subsequence, found by patience sorting. */
 function longestAscending(values: readonly (number | undefined)[]): number[] {
   const ends: number[] = [];
   const previous = new Int32Array(values.length);

@@ -1,19 +1,26 @@
-/** The SQL functions that connections of live queries have beside SQLite's own, or in their place. */
+/**
+ * Registers custom SQL functions on the SQLite connections of live queries (SQL subscriptions). One function enforces
+ * deadlines, and one exists for compatibility with Corrosion. SQLite's date functions are replaced by versions that
+ * reject the current time, because such a result would change without any row changing, and clients would not be told.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { AppError, type SqlValue } from "@patina/base";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 
-/** Statements that update by key call this for each row. It throws when the time is up: nothing else interrupts SQLite in a thread. */
+/**
+ * The function that incremental updates call for each row. It throws when their time is up, which is the only way to
+ * interrupt SQLite in a thread.
+ */
 export const TICK = "_patina_tick";
 
-/** SQLite's date functions, with the places of the arguments that are points in time. */
+/** SQLite's date functions, each with the positions of its arguments that are points in time. */
 export const TIME_ARGUMENTS: ReadonlyMap<string, readonly number[]> = new Map([
   ...["date", "time", "datetime", "julianday", "unixepoch"].map((name): [string, number[]] => [name, [0]]),
   ["strftime", [1]],
   ["timediff", [0, 1]],
 ]);
 
-/** Whether a date function takes this argument for the current time. A missing one counts too. */
+/** Whether a date function interprets this argument as the current time, as it also does with a missing argument. */
 export function meansNow(value: SqlValue | undefined): boolean {
   const text = value instanceof Uint8Array ? Buffer.from(value).toString() : value;
   return text === undefined || (typeof text === "string" && /^(now|subsec|subsecond)$/i.test(text));
@@ -25,10 +32,13 @@ export function dependsOnTime(what: string): AppError {
   });
 }
 
-/** Has the original date functions. */
+/** An in-memory connection that still has SQLite's original date functions, to which the replacements delegate. */
 let plain: Database | undefined;
 
-/** The word `now` may also come from a row, so the date functions are replaced by ones that refuse it. */
+/**
+ * Registers all the functions. Checking a query's text for `now` is not enough, because the word can also come from a
+ * row.
+ */
 export function addLiveFunctions(db: Database, onTick: () => void): void {
   db.function(TICK, { deterministic: true, varargs: true }, () => {
     onTick();

@@ -1,12 +1,18 @@
-/** Values as text: the cells that clients receive, and the keys by which rows are found again. */
+/**
+ * Converts SQLite values to text for live queries (SQL subscriptions). There are two uses: the JSON arrays of cells
+ * that clients receive, and the strings that stand for a row's primary key in the engine's maps.
+ */
 import { type SqlValue, valueToJson } from "@patina/base";
 
-/** A JSON array that no reader rounds: integers beyond 2^53 are text. */
+/** Formats a row as a JSON array. Integers beyond 2^53 become strings, so that no JSON parser rounds them. */
 export function cellsText(cells: readonly SqlValue[]): string {
   return JSON.stringify(cells.map(valueToJson));
 }
 
-/** A JSON array for typed readers: every integer is a number, and a real always has a fraction or an exponent. */
+/**
+ * Formats a row for Corrosion's clients, which tell integers from reals: every integer is a JSON number, and a real
+ * always has a fraction or an exponent.
+ */
 export function typedCellsText(cells: readonly SqlValue[]): string {
   return `[${cells.map(typedText).join(",")}]`;
 }
@@ -26,7 +32,10 @@ export function realText(value: number): string {
   return Number.isInteger(value) ? value.toFixed(1) : String(value);
 }
 
-/** A text without line ends that values share exactly if SQLite finds them equal, as it does 1 and 1.0. */
+/**
+ * Encodes a key as one line of text. Two keys get the same text exactly if SQLite considers them equal, as it does 1
+ * and 1.0.
+ */
 export function keyText(values: readonly SqlValue[]): string {
   return values.map(valueText).join("\t");
 }

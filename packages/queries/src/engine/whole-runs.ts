@@ -1,4 +1,9 @@
-/** Plans a query and runs all of it, in one snapshot. This can take any time, so it belongs in a process that can be killed. */
+/**
+ * Performs the _whole runs_ of live queries (SQL subscriptions): it plans a query if necessary, and executes it in full
+ * on one snapshot. That is needed for a query's first result, and whenever the query cannot be updated _by key_, by
+ * rereading only the changed rows. A run also collects the _matches_ (the combinations of joined rows) that later
+ * updates by key need. It can take arbitrarily long, so this class is used in a child process that can be killed.
+ */
 import { AppError, type SqlValue } from "@patina/base";
 import { sqlError } from "@patina/database/threads";
 import type { Database } from "@patina/sqlite";
@@ -12,11 +17,11 @@ import { cellsText, keyText, typedCellsText } from "./value-text.js";
 
 export interface RunOrder {
   readonly spec: QuerySpec;
-  /** The plan of the last run, which holds until the schema changes. */
+  /** The plan of the last run, which is reused until the schema changes. */
   readonly planned: Planned | undefined;
   readonly rowsMax: number;
   readonly resultBytesMax: number;
-  /** 0 if the query will not be updated by key. */
+  /** The most matches to collect. It is 0 if the query will not be updated by key. */
   readonly matchesMax: number;
   readonly groupRowsMax: number;
 }
@@ -28,18 +33,21 @@ export interface Planned {
 
 export type KeyedCells = readonly [key: string, cells: string];
 
-/** A row without a key of its own has its cells for one, and takes their memory once. */
+/**
+ * The memory that a result row takes. If the row has no key of its own, its cells serve as the key, and are counted
+ * only once.
+ */
 export function bytesOf(key: string, cells: string): number {
   return cells.length + (key === cells ? 0 : key.length);
 }
 
 export interface Run {
   readonly planned: Planned;
-  /** In the query's order. */
+  /** The result, in the query's order. */
   readonly rows: readonly KeyedCells[];
-  /** Whether the query can go on by key. */
+  /** Whether the query can be updated by key from now on. */
   readonly isKeyed: boolean;
-  /** Empty if they are the keys of the rows. */
+  /** The query's matches. The list is empty if they are the same as the keys of `rows`. */
   readonly matches: readonly string[];
 }
 
@@ -82,7 +90,7 @@ export class WholeRuns {
     const textOf = spec.form === "typed" ? typedCellsText : cellsText;
     const rows: KeyedCells[] = [];
     const seen = new Map<string, number>();
-    // A row without a key of its own is known by its cells, and equal rows by their number.
+    // A row without a key of its own is identified by its cells. Duplicate rows get a running number.
     const unique = (key: string): string => {
       const count = seen.get(key) ?? 0;
       seen.set(key, count + 1);
@@ -92,17 +100,19 @@ export class WholeRuns {
     for (const row of this.#iterate(keyed?.rowsSql ?? sql, bound)) {
       const cells = textOf(row.slice(0, columns.length));
       if (rows.length === rowsMax) throw tooLarge(rowsMax, "rows");
-      const key =
-        keyed?.unit === "row"
-          ? matchText(keyed, row, columns.length)
-          : unique(keyed?.unit === "group" ? keyText(row.slice(columns.length)) : cells);
+      let key: string;
+      if (keyed?.unit === "row") key = matchText(keyed, row, columns.length);
+      else if (keyed?.unit === "group") key = unique(keyText(row.slice(columns.length)));
+      else key = unique(cells);
       if ((bytes += bytesOf(key, cells)) > resultBytesMax) throw tooLarge(resultBytesMax, "bytes");
       rows.push([key, cells]);
     }
     return rows;
   }
 
-  /** Undefined if there are too many, or if the query is too costly to be updated by key. */
+  /**
+   * Collects the matches. Returns undefined if there are too many, or if the query is too costly to be updated by key.
+   */
   #matches({ bound, isCheap }: Plan, keyed: KeyedPlan, { matchesMax, groupRowsMax }: RunOrder): string[] | undefined {
     if (matchesMax === 0 || !isCheap) return undefined;
     if (keyed.matchesSql === undefined) return [];
@@ -119,7 +129,8 @@ export class WholeRuns {
         sizes.set(group, size);
       }
     } catch {
-      return undefined; // An expression fails on a row that the query itself never reaches, as behind a LIMIT.
+      // An expression has failed on a row that the query itself never reaches, such as one beyond its LIMIT.
+      return undefined;
     }
     return matches;
   }

@@ -1,10 +1,12 @@
 /**
- * One client of a live query. It first fetches the rows at its own speed, then gets the changes that have been queued for it.
+ * The stream of NDJSON lines for one client of a live query (a SQL subscription), which the HTTP route reads and sends.
+ * The client first fetches the query's rows at its own speed, and then receives the changes that have been queued for
+ * it:
  *
  *   head ──► rows (pulled, until the last) ──► changes (pushed, bounded) ──► end
  *
- * This is a class instead of a generator function, because a generator that waits for a promise ignores `return()` until the
- * promise settles, and most clients leave while they wait.
+ * This is a class instead of a generator function, because a generator that is awaiting a promise ignores `return()`
+ * until the promise settles, and most clients disconnect during such a wait.
  */
 import type { LiveFailure } from "./protocol.js";
 
@@ -22,20 +24,26 @@ export interface RowsChunk {
 export interface ClientParts {
   /** The lines to send first. */
   readonly head: string;
-  /** Returns the next of the rows that follow the head, or undefined when the query has ended. */
+  /**
+   * Fetches the next chunk of rows, or returns undefined if the query has ended. It is absent if the client needs no
+   * rows.
+   */
   readonly fetchRows: (() => Promise<RowsChunk | undefined>) | undefined;
-  /** An error line has no other field, since Corrosion's clients cannot read it otherwise. */
+  /** Whether error lines omit `code` and `hint`, which Corrosion's clients cannot parse. */
   readonly hasBareErrors: boolean;
   readonly isMarked?: boolean;
-  /** Called once: the client left, lagged too far behind, or its query ended. */
+  /** Is called once, when the client disconnects or falls too far behind, or its query ends. */
   readonly onGone: () => void;
 }
 
-/** JSON allows a space before the next line, so every client takes it. Corrosion's fail on an empty line and on an unknown event. */
+/**
+ * Is sent on an idle stream. Every client accepts a space before the next JSON line, whereas Corrosion's clients fail
+ * on an empty line or an unknown event.
+ */
 const KEEP_ALIVE = " ";
 
 export class LiveClient implements AsyncGenerator<string, void, void> {
-  /** It has asked for marks. */
+  /** Whether the client has asked for `mark` lines, which say when its rows are consistent; see `marks.ts`. */
   readonly isMarked: boolean;
   readonly #bounds: ClientBounds;
   readonly #onGone: () => void;
@@ -69,8 +77,9 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   }
 
   /**
-   * Queues changes. A client with too many queued changes loses them, and its stream ends with an error. Those of one whole `run` are
-   * not counted: they come faster than any client reads, and the query's limits bound them.
+   * Queues change lines. If too many are queued, they are dropped, and the stream ends with an error. The changes from
+   * one full rerun of the query, numbered `run`, do not count: they arrive faster than any client can read, and the
+   * query's own limits bound them.
    */
   push(lines: string, count: number, bytes: number, run?: number): void {
     if (this.#isOver) return;
@@ -91,7 +100,10 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
     this.#wakeUp();
   }
 
-  /** Ends the stream after the queued changes. A client that cannot get all rows has no use for changes, and gets none. */
+  /**
+   * Ends the stream with an error line after the queued changes. If the client has not received all rows yet, the
+   * changes are useless to it, and are dropped.
+   */
   fail({ code, message, hint }: Pick<LiveFailure, "code" | "message"> & { readonly hint?: string | undefined }): void {
     if (this.#isOver) return;
     if (this.hasRows) this.#forgetAll();

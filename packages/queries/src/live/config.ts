@@ -1,44 +1,63 @@
-/** The limits of live queries. */
+/**
+ * The limits and timeouts of live queries (SQL subscriptions), with their defaults. They extend the engine's limits
+ * with those for its thread, its child processes and its clients. A _run_ executes a query in full in a child process,
+ * which is needed for its first result, and whenever it cannot be updated incrementally.
+ */
 import { defaultLiveQueriesLimits, type LiveQueriesLimits } from "../engine/limits.js";
 
 export interface LiveQueriesConfig extends LiveQueriesLimits {
-  /** The deadline of one run of a whole query. A late query ends, and no other. */
+  /** The deadline of one run. A query that exceeds it fails, without affecting other queries. */
   readonly deadlineMs: number;
-  /** The memory of a process that runs whole queries. A query that needs more ends. */
+  /** The memory limit of a child process. A query that needs more fails. */
   readonly runBytesMax: number;
-  /** Runs at the same time: of new queries, of those whose last run was quick, and of the others. Further ones wait. */
+  /**
+   * The most concurrent runs of new queries, of queries whose last run was quick, and of slow queries. Further runs
+   * wait.
+   */
   readonly runsMax: { readonly first: number; readonly quick: number; readonly slow: number };
-  /** The processor time of a quick run. */
+  /** A run counts as quick if it uses at most this much processor time. */
   readonly quickMs: number;
-  /** After this time a new or quick run makes room, and goes on or starts again as a slow one. */
+  /** After this time, a first or quick run gives up its slot, and continues or restarts as a slow run. */
   readonly makeRoomMs: number;
   /** The least time between two runs of a query. It is also at least twice the processor time of the last run. */
   readonly runGapMs: number;
-  /** While the database's write-ahead log is longer, no run begins, for up to this time: longer than a run's deadline. */
+  /**
+   * While the database's write-ahead log exceeds `walBytesMax`, new runs wait for up to `walPauseMs`. That is longer
+   * than a run's deadline, so all runs finish, and the log can restart.
+   */
   readonly walBytesMax: number;
   readonly walPauseMs: number;
   /** How long a process without work is kept. */
   readonly processIdleMs: number;
-  /** The time between runs of a query that reads tables of the engine. */
+  /** The time between runs of a query that reads internal tables, whose changes are not reported. */
   readonly pollMs: number;
-  /** A thread that does not take changes for this long is replaced. Its streams end, and their clients can resume. */
+  /**
+   * If the thread does not acknowledge changes for this long, it is replaced. Its streams end, and their clients can
+   * resume.
+   */
   readonly threadSilentMs: number;
   /** How long a query without clients is kept, so that they can reconnect and resume. */
   readonly idleMs: number;
-  /** For this part of that time it still follows changes. Then it is dormant. */
+  /** How long a query without clients is still updated. For the rest of `idleMs`, it is dormant. */
   readonly awakeMs: number;
-  /** While a client waits for a mark and no keys change, the thread is asked at this interval. */
+  /**
+   * How often the thread is polled while no rows change and a client is waiting for a _mark_, the line which says that
+   * its rows are consistent.
+   */
   readonly markEveryMs: number;
-  /** If writes leave no moment for a mark within this time, the query runs as a whole. */
+  /** If constant writes prevent a mark for this long, the query is run in full, which always allows one. */
   readonly markWithinMs: number;
-  /** A stream without events gets a space at this interval. */
+  /** An idle stream is sent a space at this interval, to keep its connection open. */
   readonly keepAliveMs: number;
-  /** Clients, including those that wait for their first line. Callers share them. */
+  /** The most clients, including those that are still waiting for their first line. Callers share this limit fairly. */
   readonly clientsMax: number;
-  /** Change lines queued for one client. A client beyond the limit is disconnected. One batch and one whole run always fit. */
+  /**
+   * The most change lines and bytes that are queued for one client before it is disconnected. One batch of changes and
+   * one run always fit.
+   */
   readonly clientLinesMax: number;
   readonly clientBytesMax: number;
-  /** Keys per request: few, so that new clients do not wait long. */
+  /** The most changed keys in one message to the thread. It is small, so that new clients do not wait long. */
   readonly keysPerRequestMax: number;
 }
 

@@ -1,6 +1,8 @@
 /**
- * The clients as the live-query thread knows them: where each begins, and which queries have none. Rows are sent in chunks on request, so
- * that a slow client delays no other.
+ * Tracks the clients of live queries (SQL subscriptions) inside the live-query thread. It attaches each client to its
+ * query, and gives it either the current rows, or the changes that it missed while it was disconnected. Rows are sent
+ * in chunks on request, so that a slow client delays no other. A query that has lost its last client first becomes
+ * dormant, and is later closed.
  */
 import { asAppError, messageOf, must } from "@patina/base";
 import { refuseSecrets } from "@patina/database/threads";
@@ -19,9 +21,9 @@ interface Cursor {
 
 interface Use {
   clients: number;
-  /** The caller whose turns its runs take: the last one to join. */
+  /** The caller against whom the query's runs are counted, which is the last caller that joined. */
   readonly share: string;
-  /** While it has no clients. */
+  /** The timers that make the query dormant and close it. They run only while it has no clients. */
   timers: readonly NodeJS.Timeout[];
 }
 
@@ -41,20 +43,22 @@ export class Followers {
     for (const { id } of live.list()) this.#uses.set(id, { clients: 0, share: "", timers: this.#endLater(id) });
   }
 
-  /** Calls `reply` between two changes of the query, unless it throws. */
+  /** Attaches a client to a query, or throws. `reply` is called between two changes, so that the client misses none. */
   async join(request: LiveJoin, reply: (reply: LiveReply) => void, isRetry = false): Promise<void> {
     const { from = 0, mayReset = false, skipRows } = request.options;
     const beganMs = systemNow().monotonicMs;
     const mayOpen = (from === 0 || mayReset) && typeof request.query !== "string";
     const id = this.#enter(request, mayOpen);
     try {
+      // `reset` is undefined if the client has resumed. Otherwise it is the text to send before starting from the
+      // beginning.
       const reset = from === 0 ? "" : await this.#live.join(id, false, (view) => resume(view, from, mayReset, reply));
       if (reset === undefined) return;
       await this.#live.join(id, !skipRows, (view) => reply(this.#begin(view, request, reset, beganMs)));
     } catch (thrown) {
       const hasLeft = !this.#queryOf.has(request.client);
       this.leave(request.client);
-      // The query that this client found was of an older schema, and has ended. A new one takes its place.
+      // The existing query belonged to an older schema, and has ended. The retry opens a new one.
       if (mayOpen && !isRetry && !hasLeft && asAppError(thrown).code === "subscription-unknown")
         return this.join(request, reply, true);
       throw thrown;
@@ -100,7 +104,9 @@ export class Followers {
     if (typeof query === "string" && !this.#uses.has(query)) throw unknownQuery(query);
     if (options.mayReadSecrets !== true) refuseSecrets(typeof query === "string" ? this.#live.sqlOf(query) : query.sql);
     const share = options.share ?? "";
-    const id = typeof query === "string" ? query : mayOpen ? this.#live.open(query, share) : this.#live.find(query);
+    let id: string | undefined;
+    if (typeof query === "string") id = query;
+    else id = mayOpen ? this.#live.open(query, share) : this.#live.find(query);
     if (id === undefined) throw unknownQuery("with this text and these parameters");
     const use = this.#uses.get(id);
     use?.timers.forEach(clearTimeout);
@@ -110,7 +116,10 @@ export class Followers {
     return id;
   }
 
-  /** Sends columns, rows and the end of the query. */
+  /**
+   * Starts a client from the beginning. It gets the columns now, and then fetches the rows and the `eoq` (end of query)
+   * line.
+   */
   #begin(view: LiveView, { options, client }: LiveJoin, reset: string, beganMs: number): LiveReply {
     const { id, hash, columns, changeId } = view;
     const time = (systemNow().monotonicMs - beganMs) / 1000;
@@ -133,7 +142,10 @@ export class Followers {
   }
 }
 
-/** Sends only the changes that the client missed. If they are gone, returns the `reset` line or throws. */
+/**
+ * Sends only the changes that the client missed, and returns undefined. If they have been dropped, it returns the
+ * `reset` line, or throws if the client does not accept a reset.
+ */
 function resume(
   view: LiveView,
   from: number,

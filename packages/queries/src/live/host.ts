@@ -1,9 +1,11 @@
 /**
- * Live queries as the main thread sees them. It receives the changed rows and feeds every client's stream. The queries live in a
- * thread of their own; clients, queued lines and queued keys are here, all of them with limits.
+ * The main thread's entry point to live queries, which are subscriptions that stream every change of a SELECT's result.
+ * The API opens subscriptions here, and the daemon reports every changed row. The queries themselves are evaluated in a
+ * separate thread. This class keeps the clients, their queued lines and the queued keys, each with a limit, and sends
+ * the _marks_ that tell a client when its rows are consistent.
  *
- *   onChanged ──► ChangedKeys ──► thread: what did that change? ──► journal ──► lines ──► each client of the query
- *                                    └─► processes, for runs of whole queries
+ *   onChanged ──► ChangedKeys ──► thread: updates the queries ──► journal ──► lines ──► each client of the query
+ *                                    └─► child processes, which run queries in full
  */
 import { AppError, type ChangedRow, Shares } from "@patina/base";
 import { SCHEMAS_TABLE_NAME } from "@patina/database";
@@ -35,12 +37,15 @@ export interface LiveStream {
 
 export interface HostOptions {
   readonly config?: LiveQueriesConfig;
-  /** Where the change ids of new queries begin. Only random ones, the default, keep a client from resuming in another query's changes. */
+  /**
+   * A fixed first change id for new queries. The default is random, which alone prevents a client from resuming with
+   * the id of another query's change.
+   */
   readonly firstChangeId?: number;
   readonly onWarning?: (text: string) => void;
 }
 
-/** A client, from its request on. */
+/** A client's slot under `clientsMax`, which it holds from its request on. `end` disconnects the client. */
 interface Place {
   end: (error: AppError) => void;
 }
@@ -60,7 +65,7 @@ export class LiveQueriesHost {
   /** False while the thread is known to have only dormant queries. */
   #wantsChanges = false;
   #lastClient = 0;
-  /** Including those that are joining. */
+  /** The number of clients, including those that are still joining. */
   #clients = 0;
   readonly #places = new Shares<Place>();
   #isDispatching = false;
@@ -77,7 +82,10 @@ export class LiveQueriesHost {
     );
   }
 
-  /** Reports committed rows. Call it in the commit's turn of the event loop: marks rely on no commit being unreported. */
+  /**
+   * Reports committed rows. Call it in the same event-loop iteration as the commit, because marks are correct only if
+   * no commit is unreported.
+   */
   onChanged(rows: readonly ChangedRow[]): void {
     if (!this.#wantsChanges) return;
     for (const { table, key } of rows) {
@@ -88,9 +96,9 @@ export class LiveQueriesHost {
   }
 
   /**
-   * Opens a live query, or joins a query with the same text and parameters. Throws `subscription-unsupported`, `sql-error`,
-   * `sql-deadline`, `too-many`, `bad-request` for a long text, `right-missing`, or, with `from`, `subscription-unknown`.
-   * `signal` ends a first run that no other client waits for.
+   * Opens a live query, or joins an existing one with the same text and parameters. Throws `subscription-unsupported`,
+   * `sql-error`, `sql-deadline`, `too-many`, `bad-request` for a long text, `right-missing`, or, with `from`,
+   * `subscription-unknown`. Aborting `signal` cancels the query's first run, unless another client is waiting for it.
    */
   async open(sql: string, params: LiveParams, options: LiveStreamOptions, signal?: AbortSignal): Promise<LiveStream> {
     assertShortSql(sql);
@@ -141,7 +149,10 @@ export class LiveQueriesHost {
     });
   }
 
-  /** At the limit, the caller with the most clients loses one. Throws `too-many` if this caller has its share. */
+  /**
+   * At the limit, disconnects a client of the caller that has the most. Throws `too-many` if the new caller, `share`,
+   * already has its fair share.
+   */
   #makeRoom(share: string): void {
     const { size } = this.#places;
     if (size < this.#config.clientsMax) return;
@@ -200,7 +211,7 @@ export class LiveQueriesHost {
     setImmediate(() => this.#dispatch()); // All changes of one event-loop turn go together.
   }
 
-  /** Sends one request's worth of keys. More of them gather while the thread is busy. */
+  /** Sends one batch of keys to the thread. Further keys accumulate until the thread has replied. */
   #dispatch(): void {
     if (!this.#wantsChanges) {
       this.#changed.clear();
@@ -217,7 +228,7 @@ export class LiveQueriesHost {
     };
     const overdue = this.#marks.owedSince(monotonicMs() - markWithinMs);
     this.#thread.askWithin(threadSilentMs, { kind: "changes", ...batch, overdue }, (reply) => {
-      // The keys are lost, so no query may go on without a whole run.
+      // The batch's keys are lost, so the thread is replaced, and every query has to run in full again.
       if (reply.kind === "failed") this.#thread.fail(reply.failure.message);
       if (reply.kind === "applied" && !reply.isAwake && this.#clients === 0) this.#wantsChanges = false;
       if (!this.#changed.isEmpty) return this.#dispatch();
@@ -227,7 +238,10 @@ export class LiveQueriesHost {
     });
   }
 
-  /** A query applies keys after its whole run on its own, and no further commit may come to ask about them. */
+  /**
+   * Polls the thread while clients are waiting for a mark. After a full run, a query catches up without telling this
+   * thread, and there may be no further commit whose reply would reveal that.
+   */
   #askForMarks(): void {
     if (!this.#marks.isOwed || this.#isDispatching || this.#isClosed) return;
     this.#markTimer ??= setTimeout(() => {

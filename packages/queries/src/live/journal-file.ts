@@ -1,6 +1,8 @@
 /**
- * The file of the live queries' journal. It is written without syncs, which loses nothing when only the process dies. A journal that may
- * lack its last changes would give their numbers to other changes, so it is dropped: after a crash of the host, and if it is a copy.
+ * Opens and closes the SQLite file of the journal, from which clients of live queries (SQL subscriptions) resume after
+ * a restart. The file is written without syncs, which loses nothing if only the process dies. After a crash of the
+ * host, or in a copy of the file, the last changes may be missing, and their ids would be reused for other changes. The
+ * file therefore records its inode and the host's boot id, and is discarded if they do not match.
  */
 import { closeSync, fsyncSync, openSync, rmSync, statSync } from "node:fs";
 import { messageOf } from "@patina/base";
@@ -8,7 +10,7 @@ import { bootId, newDbId } from "@patina/system";
 import { Database } from "@patina/sqlite";
 
 const FORMAT = 1;
-/** Stands in place of the boot id once everything is on disk. */
+/** Replaces the boot id after a clean close, when everything is on disk, so that the file also survives a reboot. */
 const SYNCED = "synced";
 const CACHE_KIB = 2048;
 
@@ -37,7 +39,10 @@ export class JournalFile {
     }
   }
 
-  /** Goes on in memory. Throws if the file cannot be removed, since the next start would trust it. */
+  /**
+   * Deletes a failed journal, and returns an in-memory database instead. Throws if the file cannot be deleted, because
+   * the next start would trust it.
+   */
   replace(thrown: unknown): Database {
     this.#remove();
     this.#warn(
@@ -67,7 +72,7 @@ export class JournalFile {
     }
   }
 
-  /** The mark is in the file itself, and on disk, before anything else is written. */
+  /** Records the file's identity and the boot id, and syncs them to the main file before anything else is written. */
   #mark(boot: string): void {
     this.#db.exec("PRAGMA synchronous = FULL; CREATE TABLE IF NOT EXISTS mark (id INTEGER PRIMARY KEY, file, boot)");
     this.#db.prepare("REPLACE INTO mark VALUES (1, ?, ?)").run(this.#identity(), boot);

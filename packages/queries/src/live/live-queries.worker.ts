@@ -1,4 +1,9 @@
-/** The thread that holds all live queries, updates them by key on one read-only connection, and writes their journal. */
+/**
+ * The entry point of the thread that evaluates all live queries (SQL subscriptions), so that they cannot block the
+ * agent's main thread. It receives clients' requests and the keys of changed rows from `LiveQueriesHost`, and sends
+ * back the changes of each query's result. It updates queries incrementally on one read-only connection, and writes the
+ * journal from which clients resume. Full runs of a query go to child processes.
+ */
 import { dirname, join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { must } from "@patina/base";

@@ -1,20 +1,22 @@
 /**
- * The clients that wait for a mark: a line which says that their rows are the query's result at one commit. That holds after a whole
- * run. After updates by key it holds only if no key is left, since a key's row is read as it is now, and may be of a later commit.
+ * Tracks the clients of live queries (SQL subscriptions) that are waiting for a _mark_. A mark is the line
+ * `{"mark":true}`, which tells a client that its rows are consistent: they equal the query's result at one commit. That
+ * is always true after a full run of the query. After incremental updates, it is true only once no changed keys are
+ * pending, because each row is read in its current state, which may come from a later commit.
  */
 import type { LiveClient } from "./client.js";
 
 const MARK = '{"mark":true}\n';
 
 export class MarkWaiters {
-  /** By query. */
+  /** The waiting clients of each query id, and since when the first of them has been waiting. */
   readonly #owed = new Map<string, { readonly sinceMs: number; readonly clients: Set<LiveClient> }>();
 
   get isOwed(): boolean {
     return this.#owed.size > 0;
   }
 
-  /** The client has got lines that no mark follows yet. */
+  /** Notes that a client has been sent lines which no mark has followed yet. */
   owe(id: string, client: LiveClient, nowMs: number): void {
     const owed = this.#owed.get(id) ?? { sinceMs: nowMs, clients: new Set() };
     owed.clients.add(client);
@@ -33,6 +35,7 @@ export class MarkWaiters {
     for (const client of clients) client.push(MARK, 0, 0);
   }
 
+  /** Sends marks for all queries except those that are still running. */
   sendExcept(running: readonly string[]): void {
     const excepted = new Set(running);
     for (const id of this.#owed.keys()) if (!excepted.has(id)) this.send(id);

@@ -1,4 +1,9 @@
-/** Messages of the live-query thread. It sends replies and changes in the order in which they happen. */
+/**
+ * The messages between an agent's main thread and the thread that evaluates live queries (SQL subscriptions). The main
+ * thread sends a `LiveRequest` and gets a `LiveReply`; the other thread also sends a `LiveEvent` on its own, for
+ * example when a result changes. Replies and events arrive in the order in which they happened, so a client that joins
+ * misses no change.
+ */
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
 import type { QuerySpec } from "../engine/query-spec.js";
 import type { TableKeys } from "../engine/changed-keys.js";
@@ -17,14 +22,18 @@ export interface LiveStreamOptions {
   readonly skipRows: boolean;
   /** If the changes after `from` are gone, send a `reset` line and start over instead of failing. */
   readonly mayReset?: boolean;
-  /** Rows of a sorted query carry their rank. */
+  /** Give each row of a sorted query a number by which the client can sort it. */
   readonly isRanked?: boolean;
-  /** A line marks each place at which the client's rows are the query's result at one commit. */
+  /** Send a `mark` line whenever the client's rows equal the query's result at one commit. */
   readonly isMarked?: boolean;
-  /** For Corrosion's clients: typed numbers, nothing but changes with `skipRows`, and errors without code and hint. */
+  /**
+   * Use the format of Corrosion's clients: typed numbers, only changes with `skipRows`, and errors without a code or
+   * hint.
+   */
   readonly isCorrosion?: boolean;
+  /** Whether the query may read the table of tokens. */
   readonly mayReadSecrets?: boolean;
-  /** Names the caller. Callers share the limits, and take turns at the processes for whole runs. */
+  /** Identifies the caller, so that the limits and the child processes can be shared fairly among callers. */
   readonly share?: string;
 }
 
@@ -43,7 +52,7 @@ export type LiveRequest =
   | {
       readonly kind: "changes";
       readonly changes: readonly TableKeys[];
-      /** Tables with too many changed keys to name. */
+      /** The tables that have too many changed keys to list. Their queries must run again in full. */
       readonly overflown: readonly string[];
       readonly hasNewSchema: boolean;
       /** Queries whose clients have waited too long for a mark. */
@@ -72,7 +81,10 @@ export type LiveReply =
     }
   | { readonly kind: "rows"; readonly lines: string; readonly isLast: boolean }
   | { readonly kind: "listed"; readonly queries: readonly LiveQueryCost[] }
-  /** All queries but the `running` ones have applied every key so far. */
+  /**
+   * All queries except those in `running` have applied every key so far. `isAwake` is false if no query needs further
+   * keys.
+   */
   | { readonly kind: "applied"; readonly running: readonly string[]; readonly isAwake: boolean }
   | { readonly kind: "done" }
   | { readonly kind: "failed"; readonly failure: LiveFailure };
@@ -82,6 +94,7 @@ export type LiveNews =
       readonly kind: "changed";
       readonly queries: readonly { id: string; lines: string; count: number; run: number | undefined }[];
     }
+  /** A full run has finished, so the lines sent so far add up to the query's result at one commit. */
   | { readonly kind: "exact"; readonly id: string }
   | { readonly kind: "ended"; readonly id: string; readonly failure: LiveFailure }
   | { readonly kind: "warning"; readonly text: string };

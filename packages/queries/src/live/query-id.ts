@@ -1,6 +1,6 @@
 /**
- * Ids of live queries. They are UUIDs, because clients of Corrosion parse them, and random, because an id must not repeat after
- * a restart.
+ * Generates the ids with which clients resume a live query (a SQL subscription). They are UUIDs, because Corrosion's
+ * clients parse them as such, and they are random, because an id must not repeat after a restart.
  */
 import { newNodeId } from "@patina/system";
 

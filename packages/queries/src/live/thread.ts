@@ -1,4 +1,8 @@
-/** The main thread's side of the live-query thread. The thread starts with the first request, and again after it was lost. */
+/**
+ * The main thread's handle on the thread that evaluates live queries (`live-queries.worker.ts`). It sends requests,
+ * matches the replies to them, and passes on the thread's events. The thread starts with the first request. If it
+ * crashes or stops responding, all pending requests fail, and the next request starts a new thread.
+ */
 import { Worker } from "node:worker_threads";
 import { AppError, messageOf } from "@patina/base";
 import {
@@ -16,7 +20,7 @@ export interface LiveThreadListener {
   readonly onLost: (error: AppError) => void;
 }
 
-/** The time for the thread to end its processes and sync its journal. */
+/** How long a stopping thread may take to kill its child processes and sync its journal. */
 const STOP_WITHIN_MS = 5000;
 
 export class LiveThread {
@@ -36,14 +40,17 @@ export class LiveThread {
     return this.#worker !== undefined;
   }
 
-  /** `onReply` is called once, before any later news. A promise would resolve after them. */
+  /**
+   * Sends a request. `onReply` is called once, before any event that the thread sent later. A promise could resolve
+   * after such an event, and a joining client would then miss a change.
+   */
   ask(request: LiveRequest, onReply: (reply: LiveReply) => void): void {
     this.#worker ??= this.#spawn();
     this.#open.set(++this.#requests, onReply);
     this.#worker.postMessage([this.#requests, request]);
   }
 
-  /** Like `ask`, but a thread that does not answer in time is lost. */
+  /** Like `ask`, but terminates the thread if it does not reply in time. */
   askWithin(withinMs: number, request: LiveRequest, onReply: (reply: LiveReply) => void): void {
     const number = this.#requests + 1;
     // Node runs timers before it reads messages, so after a stall the reply may already have arrived.

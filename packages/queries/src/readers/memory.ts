@@ -1,10 +1,11 @@
 /**
- * Limits the memory of a child process from outside. SQLite's own limit needs its memory statistics, which better-sqlite3 is built
- * without, and a process that is busy in SQLite cannot watch itself.
+ * Watches the memory of a child process that runs users' SQL, by polling `/proc`, so that the parent can kill a query
+ * that uses too much. SQLite's own memory limit needs statistics that better-sqlite3 is built without, and a process
+ * that is busy in SQLite cannot watch itself.
  */
 import { readFileSync } from "node:fs";
 
-/** A process fills at most some tens of MiB in this time. */
+/** Between two polls, a process can allocate at most some tens of MiB. */
 const LOOK_EVERY_MS = 10;
 
 /** Calls `onExceeded` once, when the process uses more than `bytesMax`. The returned function ends the watch. */

@@ -1,7 +1,8 @@
 /**
- * Runs users' queries, schema plans and costly writes in a few separate processes. Work past its deadline or its memory limit, and
- * work whose caller has left, is ended by killing its process; the agent itself goes on. A process that is still starting has not
- * been given any work, so it stays for the next caller. Otherwise a caller with a short timeout would never get an answer.
+ * A pool of child processes (_readers_) that run users' queries, schema plans and trial runs of costly writes, so that
+ * these cannot block the agent. If work exceeds its deadline or memory limit, or its caller disconnects, its process is
+ * killed. A process that is still starting has no work yet, and is kept for the next caller. Otherwise a caller whose
+ * timeout is shorter than a process's start would never get a result.
  */
 import { AppError, asAppError, assert, type SqlValue, type Statement } from "@patina/base";
 import type { PlannedSchema, Rehearsed, SchemaChange } from "@patina/database";
@@ -13,17 +14,21 @@ import { type TurnLimits, Turns } from "./turns.js";
 export interface ReaderPoolConfig extends TurnLimits {
   readonly rowsMax: number;
   readonly batchRows: number;
-  /** One row of an answer, as text. It passes through the agent's main thread in one piece. */
+  /**
+   * The largest result row, as text. It is limited because a row passes through the agent's main thread in one piece.
+   */
   readonly rowBytesMax: number;
-  /** The memory of one process. */
+  /** The memory limit of one process. */
   readonly memoryBytesMax: number;
-  /** Deadlines include the wait for a process. */
+  /** The default deadline, which includes the wait for a process. */
   readonly deadlineMs: number;
-  /** A plan may have to try a new CHECK on every row of a table. */
+  /**
+   * The deadline for planning a schema change, which may have to test a new CHECK constraint on every row of a table.
+   */
   readonly planDeadlineMs: number;
   /** A process that is not ready after this time is killed. */
   readonly startMs: number;
-  /** A process ends after this time without work. The next query waits for a new one to start. */
+  /** A process is stopped after this time without work. The next query then waits for a new one to start. */
   readonly idleMs: number;
 }
 
@@ -41,21 +46,25 @@ export const defaultReaderPoolConfig: ReaderPoolConfig = {
   idleMs: 120_000,
 };
 
-/** For whom work is done. */
+/** The caller on whose behalf work runs. */
 export interface Asker {
-  /** Work with the same share comes from one caller. */
+  /** Identifies the caller, so that callers can take turns. */
   readonly share: string;
-  /** Ends the work. */
+  /** Cancels the work. */
   readonly signal?: AbortSignal;
+  /** Whether the SQL may read the table of tokens. */
   readonly mayReadSecrets: boolean;
 }
 
 const THE_AGENT: Asker = { share: "", mayReadSecrets: false };
 
-/** Runs the statements in the process and undoes them. When it has settled, the process holds no lock. `signal` kills the process. */
+/**
+ * Makes a trial run of a transaction: the process runs the statements, records the changed rows, and rolls back. Once
+ * the promise settles, the process holds no lock. Aborting `signal` kills the process.
+ */
 export type Rehearse = (statements: readonly Statement[], withinMs: number, signal: AbortSignal) => Promise<Rehearsed>;
 
-/** A process that is held to its limits until `finish` gives it back. */
+/** The use of one process, whose deadline and memory limit are enforced until `finish` returns it to the pool. */
 interface Turn {
   readonly reader: Reader;
   readonly kill: (error: AppError) => void;
@@ -70,7 +79,7 @@ export interface QueryResult {
   readonly batches: AsyncGenerator<string, void, void>;
 }
 
-/** How errors name a kind of work, and their hints. */
+/** The name of a kind of work in error messages, and the hints for exceeding the deadline or the memory limit. */
 type Work = Readonly<Record<"name" | "ifLate" | "ifLarge", string>>;
 
 const QUERY: Work = {
@@ -92,12 +101,12 @@ export class ReaderPool {
   readonly #config: ReaderPoolConfig;
   readonly #program: URL;
   readonly #turns: Turns;
-  /** With the timers that end them. The process used last comes last. */
+  /** The idle processes, each with the timer that stops it. The most recently used process comes last. */
   readonly #idle = new Map<Reader, NodeJS.Timeout>();
   readonly #all = new Set<Reader>();
   #isClosed = false;
 
-  /** `program` calls `serveQueries`. */
+  /** `program` is the module that each process runs, which must call `serveQueries`. */
   constructor(
     path: string,
     config: ReaderPoolConfig = defaultReaderPoolConfig,
@@ -131,7 +140,10 @@ export class ReaderPool {
     }
   }
 
-  /** What a schema would change. Throws like `planChange` of the store, and like `query` at a limit. */
+  /**
+   * Computes what a new schema would change. Throws like the database's `planChange`, and like `query` if it exceeds a
+   * limit.
+   */
   async plan(change: SchemaChange): Promise<PlannedSchema> {
     const { reader, finish } = await this.#begin(PLAN, this.#config.planDeadlineMs, THE_AGENT);
     try {
@@ -143,7 +155,10 @@ export class ReaderPool {
     }
   }
 
-  /** Calls `write` once a process is ready, so that no other write waits for its start. Throws like `query` at a limit. */
+  /**
+   * Reserves a process for a trial run. `write` is called only once the process is ready, so that other writes are not
+   * blocked while it starts. Throws like `query` if it exceeds a limit.
+   */
   async rehearsing<T>(write: (rehearse: Rehearse) => Promise<T>, asker = THE_AGENT): Promise<T> {
     const { reader, kill, finish } = await this.#begin(WRITE, this.#config.deadlineMs, asker);
     const rehearse: Rehearse = async (statements, withinMs, signal) => {
@@ -171,7 +186,10 @@ export class ReaderPool {
     await Promise.all([...this.#all].map((reader) => reader.end(stopping())));
   }
 
-  /** Waits for a turn, and for a process that has started. The deadline and the caller's signal count from now on. */
+  /**
+   * Waits for the caller's turn, and for a process that is ready. The deadline and the caller's signal already apply to
+   * this wait.
+   */
   async #begin(work: Work, deadlineMs: number, { share, signal }: Asker): Promise<Turn> {
     const cancelled = (): AppError =>
       new AppError("sql-deadline", `${work.name} was cancelled`, { hint: "Send it again." });
@@ -179,7 +197,7 @@ export class ReaderPool {
     const [granted, ended] = [deferred(), deferred()];
     const leave = this.#turns.ask(share, granted.resolve);
     const askedMs = monotonicMs();
-    // The work has a process once it has its turn, and a waiting time once that process has started.
+    // `reader` is set once it is this work's turn, and `waitedMs` once that process is ready.
     let [reader, waitedMs]: [Reader | undefined, number | undefined] = [undefined, undefined];
     let failure: AppError | undefined;
     let isOver = false;
@@ -212,7 +230,10 @@ export class ReaderPool {
     return { reader, kill: end, finish: () => end(undefined) };
   }
 
-  /** Prefers a process that is ready, and of those the one that was used last, so that the others can end. */
+  /**
+   * Picks an idle process, or starts one. It prefers a ready process, and among those the most recently used, so that
+   * the others can time out.
+   */
   #take(work: Work): Reader {
     const idle = [...this.#idle.keys()].filter(({ hasEnded }) => !hasEnded);
     const reader = idle.findLast(({ hasStarted }) => hasStarted) ?? idle[0] ?? this.#spawn(work);
@@ -220,7 +241,10 @@ export class ReaderPool {
     return reader;
   }
 
-  /** With an error the process is killed. So is one that keeps much memory, which would count against the next query. */
+  /**
+   * Returns a process to the pool. It is killed instead after an error, or if it retains much memory, which would count
+   * against the next query.
+   */
   #takeBack(reader: Reader, error: AppError | undefined): void {
     if (!this.#all.has(reader)) return;
     const isSpent = error !== undefined || memoryBytes(reader.pid) > this.#config.memoryBytesMax / 2;
@@ -265,7 +289,10 @@ function tooLate({ name, ifLate }: Work, what: string): AppError {
   return new AppError("sql-deadline", `${name} ${what}`, { hint: ifLate });
 }
 
-/** Blames the statement only if it had most of the time. `waitedMs` is undefined while the work still waits. */
+/**
+ * Builds the error for a missed deadline, which blames the statement only if it ran for most of the time. `waitedMs` is
+ * undefined if it never started.
+ */
 function pastDeadline(work: Work, deadlineMs: number, hasProcess: boolean, waitedMs: number | undefined): AppError {
   if (waitedMs !== undefined && waitedMs < deadlineMs / 2) return tooLate(work, `ran longer than ${deadlineMs} ms`);
   const whileWaiting = hasProcess
@@ -282,7 +309,7 @@ function tooLarge({ name, ifLarge }: Work, bytesMax: number): AppError {
   return new AppError("sql-memory", `${name} needs more than ${bytesMax / 2 ** 20} MiB of memory`, { hint: ifLarge });
 }
 
-/** The rest of the rows. The process is freed even if the consumer never starts reading. */
+/** Streams a query's rows. The process is released even if the consumer stops before reading any. */
 function batchesOf(reader: Reader, finish: () => void): AsyncGenerator<string, void, void> {
   const batches = read(reader, finish);
   let hasBegun = false;

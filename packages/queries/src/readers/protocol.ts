@@ -1,4 +1,8 @@
-/** Messages between the reader pool and its processes. */
+/**
+ * The messages between `ReaderPool` and its child processes, which run users' SQL outside the agent. A process first
+ * receives `open`. A query then begins with `start`, and each `next` fetches a batch of its rows, until the last batch
+ * or a `cancel`. Every request except `cancel` gets exactly one reply.
+ */
 import type { AppError, ErrorCode, SqlValue, Statement } from "@patina/base";
 import type { PlannedSchema, Rehearsed, SchemaChange } from "@patina/database";
 
@@ -7,7 +11,10 @@ export interface ReaderSettings {
   readonly rowsMax: number;
   readonly rowBytesMax: number;
   readonly batchRows: number;
-  /** The process is started for a transaction, and loads what that needs before it says that it is ready. */
+  /**
+   * Whether the process is started for a transaction. It then loads the code for writes before it reports that it is
+   * ready.
+   */
   readonly isForWrites: boolean;
 }
 
@@ -19,14 +26,17 @@ export type ReaderRequest =
       readonly params: readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
       readonly mayReadSecrets: boolean;
     }
-  /** Without statements it only loads the current schema. */
+  /**
+   * Run a transaction, report the changed rows, and roll back. Without statements, this only loads the current schema.
+   */
   | { readonly kind: "rehearse"; readonly statements: readonly Statement[] }
+  /** Compute what a new schema would change. */
   | { readonly kind: "plan"; readonly change: SchemaChange }
   | { readonly kind: "next" }
   | { readonly kind: "cancel" };
 
 export type ReaderReply =
-  /** Answers `open`. */
+  /** The reply to `open`. */
   | { readonly kind: "ready" }
   | { readonly kind: "started"; readonly columns: readonly string[]; readonly types?: readonly string[] }
   | { readonly kind: "planned"; readonly planned: PlannedSchema }

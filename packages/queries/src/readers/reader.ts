@@ -1,11 +1,18 @@
-/** One process of a pool, as the agent sees it. */
+/**
+ * The agent's handle on one child process of `ReaderPool`, which runs users' SQL. It starts the process, turns the
+ * exchange of messages into promises, and kills the process on request. If the process exits, its pending request
+ * fails.
+ */
 import { type ChildProcess, fork } from "node:child_process";
 import { AppError, asAppError } from "@patina/base";
 import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
 
-/** It runs one request at a time, once it has started. */
+/** Callers must wait for `started`, and then send only one request at a time. */
 export class Reader {
-  /** Resolves when the process can be asked. Otherwise the process is killed, and this rejects with the reason. */
+  /**
+   * Resolves when the process is ready for requests. If the start fails, the process is killed, and this rejects with
+   * the reason.
+   */
   readonly started: Promise<void>;
   readonly #process: ChildProcess;
   #pending: { resolve: (reply: ReaderReply) => void; reject: (error: Error) => void } | undefined;
@@ -19,7 +26,8 @@ export class Reader {
       serialization: "advanced",
       stdio: ["ignore", "ignore", "pipe", "ipc"],
     });
-    // A child that inherits a pipe makes it blocking for the agent, too.
+    // The child's stderr is forwarded instead of inherited, because a child that inherits a pipe makes it blocking for
+    // the agent too.
     this.#process.stderr?.on("data", (text: Buffer) => process.stderr.write(text));
     this.#process.on("message", (reply) => this.#onReply(reply as ReaderReply));
     this.#gone = new Promise((resolve) => {
@@ -33,7 +41,7 @@ export class Reader {
       this.#process.on("error", (thrown) => gone(thrown.message)); // The process never started, so no `exit` event follows.
     });
     this.started = this.#start(settings, startMs);
-    this.started.catch(() => undefined); // Its first caller may have left.
+    this.started.catch(() => undefined); // Avoids an unhandled rejection if the first caller has stopped waiting.
   }
 
   get hasStarted(): boolean {
@@ -48,7 +56,7 @@ export class Reader {
     return this.#process.pid;
   }
 
-  /** Resolves once a killed process has ended and holds no lock any more, and at once for any other. */
+  /** If the process was killed, waits until it has exited and so released its locks. Otherwise resolves immediately. */
   async settled(): Promise<void> {
     if (this.#ended !== undefined) await this.#gone;
   }
@@ -65,7 +73,7 @@ export class Reader {
     if (this.#ended === undefined) this.#send({ kind: "cancel" });
   }
 
-  /** Kills the process. Its caller gets the first reason. */
+  /** Kills the process. Pending and later requests fail with the error of the first call. */
   async end(error: AppError): Promise<void> {
     this.#ended ??= error;
     this.#pending?.reject(this.#ended);
@@ -90,7 +98,7 @@ export class Reader {
     }
   }
 
-  /** A message fails only while the process ends, and `exit` follows. */
+  /** Errors are ignored, because sending fails only while the process is exiting, which the `exit` event reports. */
   #send(request: ReaderRequest): void {
     this.#process.send(request, () => undefined);
   }

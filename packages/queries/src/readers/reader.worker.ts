@@ -1,4 +1,8 @@
-/** The reader process of Patina's own API. It is a process, because nothing can interrupt SQLite in a thread. */
+/**
+ * The entry point of the child processes that run the queries of Patina's own API, `POST /v1/queries`. It accepts one
+ * read-only SELECT, and formats each row as a line of JSON; `serveQueries` does the rest. Queries run in a process so
+ * that they can be killed, because SQLite cannot be interrupted in a thread.
+ */
 import { AppError, valueToJson } from "@patina/base";
 import { assertReadStatement, bindable } from "@patina/database/threads";
 import { serveQueries } from "./serve-queries.js";

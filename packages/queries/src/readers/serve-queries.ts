@@ -1,6 +1,7 @@
 /**
- * The inside of a reader process: runs one query at a time on a read-only connection. Rows are sent in batches of finished lines,
- * and only on request, so that a slow client uses no memory.
+ * The main loop of a child process of `ReaderPool`. It runs one query at a time on a read-only connection, and also
+ * plans schema changes and makes trial runs (_rehearsals_) of costly transactions. Rows are sent to the agent as
+ * batches of formatted lines, and only on request, so that they do not pile up in memory for a slow client.
  */
 import { AppError, must, type SqlValue, type Statement } from "@patina/base";
 import type { Rehearsals } from "@patina/database";
@@ -10,10 +11,16 @@ import { becomeExpendable } from "@patina/system";
 import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
 import { openMapped } from "./mapped-database.js";
 
-/** Which SQL a listener accepts, and how it writes rows. */
+/**
+ * Defines which SQL a listener accepts and how it formats rows, since Patina's API and the compatible APIs differ in
+ * both.
+ */
 export interface Dialect {
   open?(db: Database): void;
-  /** SQLite's text for the client's. `start` must name no table that this does not. */
+  /**
+   * Translates the client's SQL to SQLite's. The result is checked for secret tables, so `start` must not read any
+   * table that it does not name.
+   */
   translate?(sql: string): string;
   /** Checks, compiles and binds the query. Rows are arrays. */
   start(
@@ -21,7 +28,7 @@ export interface Dialect {
     sql: string,
     params: Statement["params"],
   ): { readonly columns: readonly string[]; readonly types?: readonly string[]; readonly rows: Iterator<unknown> };
-  /** One row with its line end. `number` starts at 1. */
+  /** Formats one row, including its line break. `number` starts at 1. */
   line(number: number, cells: SqlValue[]): string;
 }
 
@@ -51,7 +58,7 @@ export function serveQueries(dialect: Dialect): void {
 interface Running {
   readonly rows: Iterator<unknown>;
   sent: number;
-  /** Waits for the next request, so that the rows before it are delivered. */
+  /** An error that is held back until the next request, so that the rows before it are still delivered. */
   error?: AppError;
 }
 
@@ -78,11 +85,13 @@ class Connection {
       this.#rehearsals ??= new (await import("@patina/database")).Rehearsals(this.#settings.path);
       return { kind: "rehearsed", rehearsed: this.#rehearsals.run(request.statements) };
     }
-    // Compiles and reads in one snapshot. With an older schema the column names would not fit the rows.
+    // Compile and read in one snapshot. If the query were compiled with an older schema, its column names would not
+    // match the rows.
     this.#db.exec("BEGIN");
     this.#refresh.get();
     if (request.kind === "plan") {
-      const { planChange } = await import("@patina/database"); // Queries need only a small part of the package.
+      // This is loaded on demand, because ordinary queries need only a small part of the package.
+      const { planChange } = await import("@patina/database");
       const planned = planChange(this.#db, request.change);
       this.cancel();
       return { kind: "planned", planned };

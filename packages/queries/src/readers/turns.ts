@@ -1,19 +1,27 @@
-/** Decides whose work gets a process next, so that one caller cannot keep the others waiting. */
+/**
+ * The queue of `ReaderPool`, which decides whose SQL gets a child process next. A _turn_ is the use of one process, and
+ * `share` identifies a caller. Callers are served in rotation, and a caller with nothing running goes first, so that
+ * one caller with many queries cannot keep the others waiting.
+ */
 import { AppError } from "@patina/base";
 
 export interface TurnLimits {
-  /** Turns at the same time. */
+  /** The number of turns that can run at the same time. */
   readonly workers: number;
-  /** Further turns, only for callers that have none. */
+  /** Additional turns, which are reserved for callers that have nothing running. */
   readonly spareWorkers: number;
-  /** Waiting work of one caller, and twice as much of all together. More is refused. */
+  /**
+   * The most waiting statements of one caller. All callers together may have twice as many, and further ones are
+   * rejected.
+   */
   readonly queriesQueuedMax: number;
 }
 
 export class Turns {
   readonly #limits: TurnLimits;
+  /** The number of running turns of each caller. */
   readonly #held = new Map<string, number>();
-  /** By caller. A caller that is served goes to the end. */
+  /** The waiting work of each caller. A caller moves to the end of the map when one of its turns finishes. */
   readonly #waiting = new Map<string, Set<() => void>>();
 
   constructor(limits: TurnLimits) {

@@ -1,6 +1,9 @@
 /**
- * Follows a keyed plan: remembers a query's matches, and turns changed keys into changed rows. Rows are read as they are now, not as they
- * were when the key was reported. So a key that is reported late or twice does no harm.
+ * Updates the result of one live query (a SQL subscription) incrementally: given the keys of changed rows, it rereads
+ * only the affected result rows, with the statements from `keyed-plan.ts`. A _source_ is a table in the query's FROM
+ * clause, and a _match_ is one combination of source rows that the query joins, written as their keys. The class
+ * remembers all matches, so that it knows which result rows a changed row used to contribute to. Rows are read in their
+ * current state, so a key that is reported late or twice does no harm.
  */
 import { must, sizeOfValue, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -13,7 +16,7 @@ import { keyText, keyValues } from "../value-text.js";
 import { MultiMap } from "./multi-map.js";
 import type { QueryIndex, Reading } from "./query-index.js";
 
-/** The new cells of rows by their key; undefined for a row that is not in the result. */
+/** Maps the key of a result row to its new cells, or to undefined if the row is not in the result. */
 export type RowUpdates = Map<string, string | undefined>;
 
 export interface IncrementsParts<Query> {
@@ -26,9 +29,13 @@ export interface IncrementsParts<Query> {
   readonly onStep: () => void;
 }
 
-/** What one update may read, as through a join with many partners. Beyond that the whole query runs, in a process. */
+/**
+ * The most that one update may read, for example when a changed row joins with many others. Beyond this, the query runs
+ * in full in a child process.
+ */
 const READ_BYTES_MAX = 16 << 20;
 
+/** A source, with the current matches indexed by the key of its row. */
 type Source<Query> = KeyedSource & Reading<Query> & { readonly matches: MultiMap<string> };
 
 export class Increments<Query> {
@@ -37,7 +44,7 @@ export class Increments<Query> {
   readonly #sources: readonly Source<Query>[];
   readonly #byGroup = new MultiMap<string>();
   readonly #statements = new Map<string, PreparedStatement>();
-  /** The values for the key are replaced at each use. */
+  /** The bound parameters. The key parameters (`k0`, `k1`, …) are overwritten for each statement. */
   readonly #bound: Record<string, SqlValue>;
   #size = 0;
   #readBytes = 0;
@@ -69,7 +76,10 @@ export class Increments<Query> {
     for (const source of this.#sources) this.#parts.index.remove(source, source.matches.keys());
   }
 
-  /** Undefined if the whole query must run. After that, and after a throw, this object is of no further use. */
+  /**
+   * Returns the result rows that these keys have changed, or undefined if the query must run in full. After it has
+   * returned undefined or thrown, this object must not be used again.
+   */
   update(changes: readonly TableKeys[]): RowUpdates | undefined {
     const { unit, group } = this.#keyed;
     const updates: RowUpdates = new Map();
@@ -79,6 +89,7 @@ export class Increments<Query> {
       if (unit === "query" && updates.size > 0) return undefined;
     }
     if (group === undefined) return updates;
+    // In a query with groups, `updates` is keyed by the GROUP BY values (`terms`) of the groups to recompute.
     for (const terms of updates.keys()) {
       if (isGarbled(terms)) return undefined;
       this.#align(terms, this.#readMatches(group, terms), updates);
@@ -90,8 +101,9 @@ export class Increments<Query> {
   }
 
   /**
-   * A group is computed from rows whose keys may not be reported yet. If such a row went again before its report, nothing would lead
-   * back to the group. So the remembered matches must be those that the group is computed from.
+   * Makes a group's remembered matches equal those in the database. The group is about to be computed from the current
+   * rows, including any whose key has not been reported yet. If such a row were not remembered, and were deleted before
+   * its report, nothing would show that this group has to be recomputed.
    */
   #align(group: string, present: readonly string[], updates: RowUpdates): void {
     const differing = new Set(this.#byGroup.get(group));
@@ -100,7 +112,10 @@ export class Increments<Query> {
     for (const key of keys) this.#readAgain(must(this.#sources[0], "a source"), key, updates);
   }
 
-  /** A row of an optional source decides whether its partners get a row of nulls, so all matches of these partners are read. */
+  /**
+   * Returns the keys to reread for each source. A row on the right side of a LEFT JOIN (an optional source) decides
+   * whether the rows that it joins with get NULLs, so those partner rows of the first source are reread instead.
+   */
   #toRead(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
     const toRead = new Map(this.#sources.map((source) => [source, new Set<string>()]));
     const [partners] = toRead.values();
@@ -114,7 +129,10 @@ export class Increments<Query> {
     return toRead;
   }
 
-  /** Replaces the matches that hold this key. Their groups are only marked in `updates`. */
+  /**
+   * Rereads the matches that contain this key, and puts their result rows into `updates`. Groups are only entered
+   * there, and are recomputed by the caller.
+   */
   #readAgain(source: Source<Query>, key: string, updates: RowUpdates): void {
     const before = new Set(source.matches.get(key));
     const now = new Set(this.#readMatches(source, key));

@@ -1,4 +1,8 @@
-/** Sets of values by key. Most keys have one value, which is stored without a set: that takes a fifth of the memory. */
+/**
+ * A map from each key to a set of values, for the large in-memory indexes of live queries. Most keys have a single
+ * value, which is stored without a `Set`, and then takes only a fifth of the memory. The values must therefore not be
+ * sets themselves.
+ */
 export class MultiMap<V> {
   readonly #values = new Map<string, V | Set<V>>();
 

@@ -1,6 +1,7 @@
 /**
- * Finds the queries that a changed row concerns, without asking each query: those that hold its key, those whose equalities its values
- * meet now, and those that read its table without any equality.
+ * Finds the live queries (SQL subscriptions) that a changed row may affect, without testing every query. Queries are
+ * indexed by their _equalities_, which are conditions such as `app = 'shop'`. A row affects the queries that used the
+ * row before the change, those whose equalities it satisfies now, and those that read its table without any equality.
  */
 import type { SqlValue } from "@patina/base";
 import { quoteName } from "@patina/database/threads";
@@ -9,15 +10,19 @@ import { bucketOf, type Equalities } from "../plan/equalities.js";
 import { keyText } from "../value-text.js";
 import { MultiMap } from "./multi-map.js";
 
-/** One place where a query reads a table. */
+/** One use of a table in a query. A query that joins a table with itself has two. */
 export interface Reading<Query> {
   readonly query: Query;
   readonly table: string;
+  /** The names of the table's primary key columns. */
   readonly key: readonly string[];
   readonly equalities: Equalities | undefined;
 }
 
-/** The readings whose equalities name the same columns share one look at a changed row. */
+/**
+ * One statement that reads a changed row, shared by all uses whose equalities are on the same columns. The row's values
+ * in those columns form a _bucket_, which leads to the matching uses.
+ */
 interface Probe<Query> {
   statement: PreparedStatement | undefined;
   readonly byBucket: MultiMap<Reading<Query>>;
@@ -25,8 +30,9 @@ interface Probe<Query> {
 
 interface TableIndex<Query> {
   readonly unfiltered: Set<Reading<Query>>;
+  /** Maps a row's key to the uses that currently include that row. */
   readonly holders: MultiMap<Reading<Query>>;
-  /** By their SQL. */
+  /** The probes, keyed by their SQL text. */
   readonly probes: Map<string, Probe<Query>>;
 }
 
@@ -56,6 +62,7 @@ export class QueryIndex<Query> {
     if (probes.get(sql)?.byBucket.isEmpty === true) probes.delete(sql);
   }
 
+  /** Records that the query now uses the row with this key, so that it is told when the row stops matching. */
   hold(reading: Reading<Query>, key: string): void {
     if (reading.equalities !== undefined) this.#of(reading.table).holders.add(key, reading);
   }
@@ -76,7 +83,10 @@ export class QueryIndex<Query> {
     return queries;
   }
 
-  /** If the look fails, the row may concern any query of the probe. Each of them then finds out for itself. */
+  /**
+   * Returns the bucket of a changed row. If the read fails, it returns all buckets, and each query checks the row
+   * itself.
+   */
   #bucketsOf(sql: string, probe: Probe<Query>, key: readonly SqlValue[]): Iterable<string> {
     try {
       probe.statement ??= this.#db.prepare(sql).raw().safeIntegers();

@@ -1,9 +1,11 @@
 /**
- * One query's share of the thread that all queries use. A key that an index answers costs it nothing. Time beyond that becomes a debt,
- * which shrinks slowly, and a query whose debt reaches its slice must do its work elsewhere.
+ * Limits how much time one live query (a SQL subscription) may spend on incremental updates, in the thread that all
+ * live queries share. Each changed key comes with a small free allowance, which covers a lookup by index. Any time
+ * beyond that becomes a debt, which shrinks slowly. If the debt reaches `sliceMs`, the update is aborted, and the query
+ * runs in full in a child process.
  */
 
-/** Some ten times what a statement takes that reads a few rows by an index. */
+/** The allowance per key, which is about ten times as long as reading a few rows by an index. */
 const FREE_PER_KEY_MS = 0.25;
 /** The part of the thread's time that a costly query may use in the long run. */
 const SHARE = 0.1;
@@ -17,14 +19,14 @@ export class TimeShare {
     this.#sliceMs = sliceMs;
   }
 
-  /** Returns the time at which the work on these keys must stop. */
+  /** Starts an update for this number of keys, and returns its deadline. */
   begin(nowMs: number, keys: number): number {
     this.#debtMs = Math.max(0, this.#debtMs - (nowMs - this.#sinceMs) * SHARE) - keys * FREE_PER_KEY_MS;
     this.#sinceMs = nowMs;
     return nowMs + this.#sliceMs - this.#debtMs;
   }
 
-  /** Returns how long the work took. */
+  /** Finishes the update, and returns how long it took. */
   end(nowMs: number): number {
     const tookMs = nowMs - this.#sinceMs;
     this.#debtMs += tookMs;

@@ -1,12 +1,14 @@
 /**
- * Finds conditions such as `app = ?` and `state IN ('a', 'b')`, by which queries are indexed. The index may name a query that a row
- * does not concern, since the query's own statement decides. It must never miss one.
+ * Finds the _equalities_ in the WHERE clause of a live query (a SQL subscription): conditions such as `app = ?` and
+ * `state IN ('a', 'b')`. Each allowed combination of values becomes a text key, a _bucket_, by which `QueryIndex` finds
+ * the queries that a changed row may affect. A false match is harmless, because the query's own SQL then decides. A
+ * missed match would lose a change, so values are compared more loosely here than in SQLite.
  */
 import type { SqlValue } from "@patina/base";
 import { inside, isWord, itemsOf, type Token } from "@patina/database/threads";
 import { columnOf, type Source, type SourceColumn, type Tokens } from "./select-parts.js";
 
-/** A row can concern the query only if `bucketOf` its values in these columns is one of these buckets. */
+/** A row can match the query only if its values in `columns`, passed to `bucketOf`, give one of `buckets`. */
 export interface Equalities {
   readonly columns: readonly string[];
   readonly buckets: readonly string[];
@@ -15,11 +17,14 @@ export interface Equalities {
 /** The value of a literal or a parameter; undefined for any other token. */
 export type ConstantOf = (token: Token | undefined) => SqlValue | undefined;
 
-/** A condition that would put a query into more buckets is left out. */
+/** The most buckets per query and table. A condition that would produce more is not used for the index. */
 const BUCKETS_MAX = 1000;
 const INTEGER = /^-?\d{1,19}$/;
 
-/** The same for values that are equal under any of SQLite's collations, and for an integer and its digits. */
+/**
+ * Returns the same text for values that are equal under any of SQLite's collations, and for an integer and its digits
+ * as text.
+ */
 export function bucketOf(values: readonly SqlValue[]): string {
   return values.map((value) => `${looseText(value)}\0`).join("");
 }
@@ -32,7 +37,10 @@ function looseText(value: SqlValue): string {
   return INTEGER.test(text) ? String(Number(text)) : text.toLowerCase();
 }
 
-/** Undefined if no condition fixes a column of this source. */
+/**
+ * Returns the equalities on one table of the query, or undefined if it has none. `conjuncts` are the conditions that
+ * AND joins.
+ */
 export function equalitiesOf(
   source: Source,
   conjuncts: readonly Tokens[],
@@ -56,7 +64,10 @@ export function equalitiesOf(
   return columns.length === 0 ? undefined : { columns, buckets: [...new Set(buckets)] };
 }
 
-/** The ways to read a condition as "this expression is one of those". */
+/**
+ * Returns the ways to interpret a condition as an expression and its allowed values. For `a = b`, either side may be
+ * the column.
+ */
 function readingsOf(tokens: Tokens): [Tokens, Tokens[]][] {
   const at = tokens.findIndex((token) => token.text === "=" || isWord(token, "IN"));
   if (at === -1) return [];
@@ -71,7 +82,10 @@ function readingsOf(tokens: Tokens): [Tokens, Tokens[]][] {
   return list.length === right.length - 2 ? [[left, itemsOf(list)]] : [];
 }
 
-/** SQLite converts a constant to the column's affinity, and only integers are sure to keep their bucket. */
+/**
+ * Whether a constant keeps its bucket when SQLite converts it to the column's affinity. Of the values that SQLite
+ * converts, only integers are certain to. For example, the text '1.50' equals the number 1.5 in a numeric column.
+ */
 function hasSureBucket(value: SqlValue | undefined, { column }: SourceColumn): value is SqlValue {
   if (typeof value === "number") return column.affinity !== "text";
   if (typeof value !== "string") return value !== undefined;

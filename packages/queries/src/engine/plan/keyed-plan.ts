@@ -1,8 +1,13 @@
 /**
- * Makes the statements that update a query by key. A *match* is one combination of source rows that the FROM clause yields, written as
- * their keys. A changed row concerns the matches that held its key before, and those that hold it now.
+ * Builds the SQL statements that update a live query (a SQL subscription) _by key_: when a row changes, they reread
+ * only the part of the result that depends on that row. `Increments` runs them.
  *
- *   SELECT t.id, h.name FROM tasks t JOIN hosts h ON h.id = t.host
+ * A _source_ is a table in the FROM clause. A _match_ is one combination of source rows that the FROM clause yields,
+ * written as their primary keys. A changed row affects the matches that contained its key before, and those that
+ * contain it now. The statements are therefore the user's query with the key columns added, and with a condition on one
+ * key:
+ *
+ *   SELECT t.id, h.name FROM tasks t JOIN hosts h ON h.id = t.host          the user's query
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM …                          every row, with its match
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM … WHERE "h"."id" = @k0     the rows of one host
  */
@@ -14,23 +19,33 @@ import { type SelectParts, type Source, type Tokens } from "./select-parts.js";
 
 export interface KeyedSource {
   readonly table: string;
+  /** The names of the table's primary key columns. */
   readonly key: readonly string[];
+  /** Whether the table is on the right side of a LEFT JOIN. */
   readonly isOptional: boolean;
   readonly equalities: Equalities | undefined;
-  /** The plan's statements of the same names, for the key in `@k0`, `@k1`, … */
+  /**
+   * Like `rowsSql` and `matchesSql` of the plan, but limited to the row of this source whose key is in `@k0`, `@k1`, …
+   */
   readonly rowsSql: string | undefined;
   readonly matchesSql: string | undefined;
 }
 
 export interface KeyedPlan {
-  /** What a changed match makes the engine compute again. */
+  /**
+   * What is recomputed when a match changes: one result row, one group, or the full query. In the last case, the
+   * matches only serve to ignore irrelevant changes.
+   */
   readonly unit: "row" | "group" | "query";
   readonly sources: readonly KeyedSource[];
-  /** The result. Each row is followed by its match, or by its group's terms. */
+  /** Selects the full result. Each row is followed by its match, or by its group's GROUP BY values (_terms_). */
   readonly rowsSql: string;
-  /** All matches, each followed by its group's terms. Undefined if the matches are exactly those of the rows. */
+  /**
+   * Selects all matches, each followed by its group's terms. Undefined if `rowsSql` already returns exactly the
+   * matches.
+   */
   readonly matchesSql: string | undefined;
-  /** The row and the matches of the group whose terms are in `@k0`, `@k1`, … */
+  /** Selects the result row and the matches of the one group whose terms are in `@k0`, `@k1`, … */
   readonly group: { readonly rowsSql: string; readonly matchesSql: string | undefined } | undefined;
 }
 
@@ -38,13 +53,14 @@ export interface PlanContext {
   /** The whole query. */
   readonly sql: string;
   readonly aggregates: readonly string[];
+  /** Whether clients receive each row's position in the sort order, which depends on all other rows. */
   readonly isRanked: boolean;
   readonly textOf: (tokens: Tokens) => string;
   readonly constantOf: ConstantOf;
   readonly compiles: (sql: string) => boolean;
 }
 
-/** Undefined if keys cannot spare the query any work. */
+/** Returns the statements for updates by key, or undefined if they would save no work or cannot be built. */
 export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan | undefined {
   const { textOf, compiles, constantOf } = context;
   const { unit, terms } = unitOf(parts, context);
@@ -65,6 +81,7 @@ export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan
     clause("HAVING", parts.HAVING);
   const matches = (...added: string[]): string | undefined =>
     unit === "row" && !hasOptional ? undefined : select([...keys, ...terms], filters, added);
+  // A join or a group can visit many rows. These conditions are always true, but throw once the update's time is up.
   const ticks = parts.sources.map((source) => `${TICK}(${keyColumnsOf(source).join(", ")})`);
 
   const sources = parts.sources.map((source): KeyedSource => {
@@ -83,7 +100,7 @@ export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan
   const isGroup = [...terms.map((term, i) => `${term} IS @k${i}`), ...ticks];
   const group = unit === "group" ? { rowsSql: rows(...isGroup), matchesSql: matches(...isGroup) } : undefined;
   const plan = { unit, sources, rowsSql, matchesSql: matches(), group };
-  // Taken out of its place, a clause may lack the alias of a result column that it uses.
+  // The new statements may not compile, because a clause can refer to the alias of a result column that they omit.
   return [rowsSql, plan.matchesSql, group?.rowsSql].every((sql) => sql === undefined || compiles(sql))
     ? plan
     : undefined;
@@ -99,8 +116,9 @@ function unitOf(parts: SelectParts, context: PlanContext): { unit: KeyedPlan["un
 }
 
 /**
- * The conditions that use no optional source. Matches must ignore the others: under `WHERE h.id IS NULL`, a row appears when a match
- * goes that was never in the result.
+ * Returns the WHERE conditions that use no table on the right side of a LEFT JOIN. Only these may filter the matches.
+ * For example, under `WHERE h.id IS NULL`, a task enters the result when its host is deleted, so the match of that task
+ * and host must be known although it was never in the result.
  */
 function filtersBeforeLeftJoins(parts: SelectParts, { textOf, compiles }: PlanContext): Tokens[] | undefined {
   const inner = `SELECT 1 FROM ${textOf(parts.sources.findLast(({ isOptional }) => !isOptional)?.fromSoFar ?? [])}`;

@@ -1,4 +1,9 @@
-/** A match as text: one line for the key of each source, and a last line for its group. */
+/**
+ * Encodes the _matches_ of live queries (SQL subscriptions) as strings, so that they can be keys of maps. A match is
+ * one combination of table rows that a query joins; the engine remembers them to find the result rows that a changed
+ * row affects. The string has one line for the primary key of each table. Unless each match is its own result row, a
+ * last line has the GROUP BY values of its group.
+ */
 import type { SqlValue } from "@patina/base";
 import { keyText } from "../value-text.js";
 import type { KeyedPlan } from "./keyed-plan.js";
@@ -19,7 +24,10 @@ export function groupOf(match: string): string {
   return match.slice(match.lastIndexOf("\n") + 1);
 }
 
-/** Text that is not UTF-8 reaches JavaScript with replacement characters, so SQLite would not find its group again. */
+/**
+ * Whether a group's values may contain invalid UTF-8. Such text reaches JavaScript with replacement characters, so the
+ * group could not be looked up in SQLite again.
+ */
 export function isGarbled(group: string): boolean {
   return group.includes("\ufffd");
 }

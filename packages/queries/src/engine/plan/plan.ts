@@ -1,4 +1,9 @@
-/** Decides how a SELECT is kept live. A plan is plain data, so that a process can make it and a thread can follow it. */
+/**
+ * Analyses the SELECT of a live query (a SQL subscription), and decides how its result is kept up to date. A simple
+ * query is updated _by key_, which rereads only the changed rows; any other query runs again in full when one of its
+ * tables changes. Queries that depend on the current time or on chance are rejected. A plan is plain data, because a
+ * child process creates it, and the live-query thread uses it.
+ */
 import { AppError, messageOf, sizeOfValue, type SqlValue } from "@patina/base";
 import {
   assertReadStatement,
@@ -32,14 +37,22 @@ export interface Plan {
   readonly isSorted: boolean;
   /** Undefined if every change to one of the tables makes the query run again. */
   readonly keyed: KeyedPlan | undefined;
-  /** The cost of one row is certain. Otherwise the query must not be updated by key, in a thread that nothing can stop. */
+  /**
+   * Whether the work for one row is known to be small. Only such a query may be updated by key, because that happens in
+   * a thread which cannot be killed.
+   */
   readonly isCheap: boolean;
 }
 
-/** Compiling a longer text would hold up the thread. */
+/**
+ * The longest SQL text, and the largest parameters, of a cheap query. Compiling a longer text would block the thread.
+ */
 const CHEAP_CHARS_MAX = 256 << 10;
 
-/** Virtual tables that describe the file. The others, such as json_each, depend on their arguments alone. */
+/**
+ * The virtual tables that describe the database file, and so change without notice. Others, such as json_each, depend
+ * only on their arguments.
+ */
 const ABOUT_THE_FILE = /^(pragma_\w+|dbstat)$/i;
 
 /** Throws `subscription-unsupported` with the reason, `sql-error`, or SQLite's own error. */
@@ -111,7 +124,10 @@ function withViews(tokens: Tokens, views: readonly { name: string; sql: string }
   return texts;
 }
 
-/** The date functions refuse `now` themselves, but only once a row makes SQLite call them. */
+/**
+ * Rejects date functions that read the current time, such as `date('now')`. The functions also check this themselves,
+ * but only once a row makes SQLite call them.
+ */
 function refuseNow(tokens: Tokens, constantOf: ConstantOf): void {
   for (const [at, token] of tokens.entries()) {
     const name = nameOf(token)?.toLowerCase() ?? "";
@@ -126,6 +142,6 @@ function compiles(db: Database, sql: string): boolean {
   try {
     return db.prepare(sql).readonly;
   } catch {
-    return false; // The caller takes a plan that does not need this statement.
+    return false; // The caller falls back to a plan that does not need this statement.
   }
 }

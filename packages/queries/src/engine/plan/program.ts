@@ -1,4 +1,8 @@
-/** Reads from SQLite's compiled program which tables a query opens and which functions it calls, through any view or subquery. */
+/**
+ * Finds out which tables a live query (a SQL subscription) reads and which functions it calls, so that the planner
+ * knows which changes affect it. It inspects SQLite's compiled bytecode, from `EXPLAIN`, instead of the SQL text, and
+ * therefore also sees through views and subqueries.
+ */
 import { AppError, type SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { dependsOnTime } from "../sql-functions.js";
@@ -6,22 +10,27 @@ import { dependsOnTime } from "../sql-functions.js";
 export interface Program {
   /** Replicated tables, spelled as in the schema. */
   readonly tables: readonly string[];
-  /** The query also reads tables of the engine, whose changes nobody reports. */
+  /** Whether the query also reads internal tables of Patina or SQLite, whose changes are not reported. */
   readonly readsEngine: boolean;
   readonly hasVirtualTable: boolean;
   readonly aggregates: readonly string[];
 }
 
+/**
+ * One row of `EXPLAIN`. For the opcodes used here, `p2` is a table's or index's root page, and `p4` is a function, such
+ * as `max(1)`.
+ */
 interface Instruction {
   readonly opcode: string;
   readonly p2: number;
   readonly p4: string | null;
 }
 
+/** A user's table is a view. Its rows are stored in a table with this prefix. */
 const ROWS_PREFIX = "_patina_rows_";
 const DETERMINISTIC = 0x800;
 
-/** Throws `subscription-unsupported` for a function of time or chance. */
+/** Throws `subscription-unsupported` if the query calls a function that depends on the time or on chance. */
 export function readProgram(db: Database, sql: string, bound: Readonly<Record<string, SqlValue>>): Program {
   const program = db.prepare(`EXPLAIN ${sql}`).all(bound) as Instruction[];
   const all = (...opcodes: string[]): Instruction[] => program.filter(({ opcode }) => opcodes.includes(opcode));

@@ -1,14 +1,19 @@
-/** Splits a SELECT of tables into its clauses. SQLite must have compiled the text first: nothing here checks its syntax. */
+/**
+ * Splits the SELECT of a live query (a SQL subscription) into its clauses and tables, from which the planner builds the
+ * statements for incremental updates. It supports only simple queries on plain tables; other queries are rerun in full
+ * after each change. SQLite must have compiled the text first, because nothing here checks its syntax.
+ */
 import { isWord, nameOf, type parseSchema, splitAt, type Token } from "@patina/database/threads";
 
 export type Tokens = readonly Token[];
 export type Table = ReturnType<typeof parseSchema>["tables"][number];
 
+/** One table in the FROM clause. */
 export interface Source {
   readonly table: Table;
   /** The name that qualifies its columns. */
   readonly alias: string;
-  /** The right side of a LEFT JOIN. */
+  /** Whether the table is on the right side of a LEFT JOIN. */
   readonly isOptional: boolean;
   /** The FROM clause up to the end of this source's ON or USING. */
   readonly fromSoFar: Tokens;
@@ -21,7 +26,10 @@ export type SelectParts = Readonly<Record<(typeof CLAUSES)[number], Tokens>> & {
 
 const JOIN_WORDS = ["NATURAL", "LEFT", "RIGHT", "FULL", "INNER", "OUTER", "CROSS"];
 
-/** Undefined unless the query is one SELECT without subqueries, of inner joins followed by left joins. */
+/**
+ * Returns undefined unless the query is a single SELECT without subqueries, in which all inner joins come before any
+ * left join.
+ */
 export function selectParts(tokens: Tokens, tables: readonly Table[]): SelectParts | undefined {
   const isNested = (token: Token, i: number): boolean =>
     (i > 0 && isWord(token, "SELECT", "VALUES")) || (isWord(token, "IN") && tokens[i + 1]?.text !== "(");
@@ -38,6 +46,7 @@ export function selectParts(tokens: Tokens, tables: readonly Table[]): SelectPar
   };
   let current = clauses.SELECT;
   for (const [i, token] of tokens.entries()) {
+    // A clause's keyword is dropped, and so is the BY after GROUP or ORDER.
     const clause = clauseAt(tokens, i);
     if (clause !== undefined) current = clauses[clause];
     else if (token.depth > 0 || !isWord(tokens[i - 1], "GROUP", "ORDER")) current.push(token);
@@ -48,7 +57,8 @@ export function selectParts(tokens: Tokens, tables: readonly Table[]): SelectPar
 
 function clauseAt(tokens: Tokens, at: number): (typeof CLAUSES)[number] | undefined {
   const clause = tokens[at]?.depth === 0 ? CLAUSES.find((word) => isWord(tokens[at], word)) : undefined;
-  if (clause === "FROM" && isWord(tokens[at - 1], "DISTINCT")) return undefined; // IS DISTINCT FROM
+  // This FROM belongs to the operator IS DISTINCT FROM.
+  if (clause === "FROM" && isWord(tokens[at - 1], "DISTINCT")) return undefined;
   const isColumn = clause === "WINDOW" && !(isWord(tokens[at + 2], "AS") && tokens[at + 3]?.text === "(");
   return isColumn ? undefined : clause;
 }
@@ -57,6 +67,8 @@ function sourcesOf(from: Tokens, tables: readonly Table[]): Source[] | undefined
   const sources: Source[] = [];
   let isOptional = false;
   for (const piece of splitAt(from, (token) => token.text === "," || isWord(token, "JOIN"))) {
+    // A piece is one table with its alias and condition, followed from `end` on by the words of the next join, such as
+    // LEFT.
     const end = piece.findLastIndex((token, i) => !isWord(token, ...JOIN_WORDS) || piece[i - 1]?.text === ".") + 1;
     const [first, second, third] = piece.slice(0, end);
     const table = tables.find(({ name }) => isNamed(first, name));
@@ -73,7 +85,7 @@ function sourcesOf(from: Tokens, tables: readonly Table[]): Source[] | undefined
   return sources.length === 0 ? undefined : sources;
 }
 
-/** SQLite ignores the case of ASCII letters only. */
+/** Whether the token is this name. Like SQLite, it ignores the case of ASCII letters only. */
 export function isNamed(token: Token | undefined, name: string): boolean {
   const fold = (text: string | undefined): string | undefined => text?.replace(/[A-Z]+/g, (it) => it.toLowerCase());
   return fold(nameOf(token)) === fold(name);

@@ -1,8 +1,12 @@
-/** A number of places, and the runs that wait for one. Callers take turns, so that one with many queries does not hold up the others. */
+/**
+ * A semaphore that is fair to callers, with which `RunPool` limits how many live queries run at the same time. A lane
+ * has a fixed number of slots, and a queue for each caller, identified by `share`. Callers take turns, so that one with
+ * many queries does not hold up the others.
+ */
 export class Lane {
-  /** By caller. A caller that is served, or gives up a place, goes to the end. */
+  /** The waiting runs of each caller. A caller moves to the end of the map when it gets or releases a slot. */
   readonly #waiting = new Map<string, (() => void)[]>();
-  /** The caller of each place that is taken. */
+  /** The caller of each occupied slot. */
   readonly #holders: string[] = [];
   readonly #places: number;
 
@@ -27,6 +31,7 @@ export class Lane {
     await new Promise<void>((resolve) => own.push(resolve));
   }
 
+  /** Releases a slot, and passes it on, preferably to a caller that has none. */
   leave(share: string): void {
     this.#holders.splice(this.#holders.indexOf(share), 1);
     this.#moveToEnd(share);

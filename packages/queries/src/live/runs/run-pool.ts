@@ -1,6 +1,7 @@
 /**
- * Decides when and where whole live queries run. New, quick and slow queries wait in separate lanes, so that a quick one never waits for
- * a slow one. Each query has one run at a time, and rests between two runs.
+ * Schedules the full runs of live queries (SQL subscriptions), and manages the child processes that execute them. New,
+ * quick and slow queries wait in separate queues (_lanes_), so that a quick query never waits behind a slow one. Each
+ * query has at most one run at a time, and pauses between two runs.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { type AppError, asAppError } from "@patina/base";
@@ -11,20 +12,22 @@ import { Lane } from "./lane.js";
 import { RunProcess } from "./run-process.js";
 import { WalPause } from "./wal-pause.js";
 
+/** What the pool remembers about one query from its earlier runs. */
 interface History {
   readonly sinceMs: number;
   lane: Lane;
   restsUntilMs: number;
   cpuMs: number;
-  /** The next change to its rows needs a run. */
+  /** Whether the query cannot be updated incrementally, so that the next change of its rows needs another run. */
   needsProcess: boolean;
   process: RunProcess | undefined;
-  /** Why the query needs no run any more. */
+  /** The reason for cancelling the run, once the query has ended or become dormant. */
   forgotten?: AppError;
 }
 
-/** A run may be killed once to make room, and once from outside. */
+/** Three attempts allow a run to be killed once to free its lane, and once from outside. */
 const ATTEMPTS_MAX = 3;
+/** After a run, a query pauses for this multiple of the processor time that it used. */
 const REST_PER_CPU = 2;
 
 export class RunPool {
@@ -45,7 +48,10 @@ export class RunPool {
     this.#lanes = { first: new Lane(first), quick: new Lane(quick), slow: new Lane(slow) };
   }
 
-  /** After `close` this never settles: a failure would end the query, which the next start must find. */
+  /**
+   * Runs a query when its turn comes; `share` identifies its caller. After `close`, the promise never settles, because
+   * a rejection would delete the query from the journal, and its clients could not resume after the restart.
+   */
   async run(id: string, share: string, begin: () => RunOrder): Promise<Run> {
     const nowMs = systemNow().monotonicMs;
     const fresh = {
@@ -72,13 +78,16 @@ export class RunPool {
     }
   }
 
-  /** Milliseconds of work per second, with `otherMs` that the query has used elsewhere. */
+  /** Returns a query's milliseconds of work per second, including `otherMs` that it has used outside this pool. */
   costOf(id: string, otherMs: number): number {
     const history = this.#histories.get(id);
     return history === undefined ? 0 : ((history.cpuMs + otherMs) * 1000) / (systemNow().monotonicMs - history.sinceMs);
   }
 
-  /** Ends the query's run. A process that is still starting has not begun it, and stays for the next query. */
+  /**
+   * Cancels the query's run by killing its process. A process that is still starting has not begun the run, and is kept
+   * for the next query.
+   */
   forget(id: string, reason: AppError): void {
     const history = this.#histories.get(id);
     if (history === undefined) return;
@@ -93,12 +102,14 @@ export class RunPool {
     await Promise.all([...this.#processes].map(async ({ gone }) => gone));
   }
 
-  /** Holds a place in `history.lane`, and frees it. */
+  /** Makes one attempt. The caller must hold a slot in `history.lane`, which this method releases. */
   async #attempt(history: History, share: string, begin: () => RunOrder): Promise<Run> {
     const { quick, slow } = this.#lanes;
     const { makeRoomMs, quickMs, runGapMs } = this.#config;
     let held = history.lane;
     let timer: NodeJS.Timeout | undefined;
+    // A long run moves to the slow lane. If that lane is full and others are waiting, the run is killed, and retried
+    // there.
     const makeRoom = (): void => {
       if (held === slow) return;
       history.lane = slow;
@@ -113,7 +124,8 @@ export class RunPool {
       if (history.forgotten !== undefined) throw history.forgotten;
       timer = setInterval(makeRoom, makeRoomMs);
       const run = await history.process.run(begin());
-      // A first run also plans the query, perhaps in a process that has just started.
+      // A first run has a higher threshold, because it also plans the query, perhaps in a process that has just
+      // started.
       history.lane = run.cpuMs > (held === this.#lanes.first ? makeRoomMs : quickMs) ? slow : quick;
       history.cpuMs += run.cpuMs;
       history.restsUntilMs = systemNow().monotonicMs + Math.max(runGapMs, run.cpuMs * REST_PER_CPU);
@@ -127,7 +139,7 @@ export class RunPool {
     }
   }
 
-  /** The process that was used last, so that the others can end. */
+  /** Returns the most recently used idle process, so that the others can time out, or starts a new one. */
   #take(): RunProcess {
     const warm = [...this.#idle.keys()].findLast(({ isAlive }) => isAlive);
     if (warm !== undefined) {
@@ -148,7 +160,10 @@ export class RunPool {
     this.#idle.delete(process);
   }
 
-  /** The last process stays while a query needs one for every change, since a start takes a tenth of a second. */
+  /**
+   * Makes a process idle, and kills it after a while. The last one is kept while any query needs a run for every
+   * change, because starting a process takes a tenth of a second.
+   */
   #giveBack(process: RunProcess): void {
     const endIfSpare = (): void => {
       if (this.#idle.size === 1 && [...this.#histories.values()].some(({ needsProcess }) => needsProcess)) return;

@@ -1,4 +1,8 @@
-/** One process that runs whole live queries, as the live-query thread sees it. */
+/**
+ * The live-query thread's handle on one child process (`run.worker.ts`), which executes live queries in full, one at a
+ * time. It starts the process, sends it a query, and collects the result in chunks. If the query exceeds its deadline
+ * or its memory limit, the process is killed, because SQLite cannot be interrupted in any other way.
+ */
 import { type ChildProcess, fork } from "node:child_process";
 import { AppError } from "@patina/base";
 import type { Run, RunOrder } from "../../engine/whole-runs.js";
@@ -16,11 +20,11 @@ export type FromRun =
   | ({ readonly kind: "done"; readonly cpuMs: number } & Omit<Run, "rows" | "matches">)
   | { readonly kind: "failed"; readonly failure: LiveFailure };
 
-/** A process that is not ready by then is killed. */
+/** A process that is not ready within this time is killed. */
 const START_WITHIN_MS = 30_000;
 
 export class RunProcess {
-  /** Resolves when the process has ended. */
+  /** Resolves when the process has exited. */
   readonly gone: Promise<void>;
   readonly #child: ChildProcess;
   readonly #config: LiveQueriesConfig;
@@ -85,7 +89,7 @@ export class RunProcess {
     }
   }
 
-  /** A run in progress fails with the first reason. */
+  /** Kills the process. A run in progress fails with the reason of the first call. */
   kill(reason: AppError = lost("it was no longer needed")): void {
     this.#ended ??= reason;
     this.#child.kill("SIGKILL");
@@ -107,7 +111,7 @@ export class RunProcess {
     throw late();
   }
 
-  /** A message fails only while the process ends, and `exit` follows. */
+  /** Errors are ignored, because sending fails only while the process is exiting, which the `exit` event reports. */
   #send(message: ToRun): void {
     if (this.#child.connected) this.#child.send(message, () => undefined);
   }

@@ -1,4 +1,8 @@
-/** Runs one whole live query at a time. This is a process, because nothing can interrupt SQLite in a thread. */
+/**
+ * The entry point of a child process that executes live queries (SQL subscriptions) in full, one at a time, for
+ * `RunProcess`. It sends each result back in chunks, with the processor time that the query used. It is a process
+ * instead of a thread so that a runaway query can be killed.
+ */
 import { must } from "@patina/base";
 import { becomeExpendable } from "@patina/system";
 import { type RunOrder, WholeRuns } from "../../engine/whole-runs.js";
@@ -8,7 +12,7 @@ import type { FromRun, ToRun } from "./run-process.js";
 
 let runs: WholeRuns | undefined;
 
-/** Waits for each message, so that the result is not held a second time in the channel's buffer. */
+/** Waits until the message is sent, so that the channel's buffer does not hold a second copy of the whole result. */
 async function send(message: FromRun): Promise<void> {
   await new Promise((resolve) => process.send?.(message, resolve));
 }

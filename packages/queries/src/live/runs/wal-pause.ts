@@ -1,6 +1,7 @@
 /**
- * Holds back whole runs while the database's write-ahead log is too long. The log can start over only at a moment without readers.
- * Overlapping runs may never leave one, and the store would refuse writes in the end.
+ * Delays new runs of live queries (SQL subscriptions) while the database's write-ahead log is too long. SQLite can
+ * restart the log only at a moment without readers. Overlapping runs might never leave such a moment, and the log would
+ * then grow until the database rejected writes.
  */
 import { statSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
@@ -8,7 +9,10 @@ import { systemNow } from "@patina/system";
 import type { LiveQueriesConfig } from "../config.js";
 
 const LOOK_EVERY_MS = 50;
-/** If a pause has not helped, another reader holds the log. Runs then go on for this many times the pause. */
+/**
+ * If a pause has not helped, some other reader is holding the log. Runs then continue for this multiple of the pause's
+ * length, before they pause again.
+ */
 const WORK_PER_PAUSE = 4;
 
 type Limits = Pick<LiveQueriesConfig, "walBytesMax" | "walPauseMs">;
@@ -16,6 +20,7 @@ type Limits = Pick<LiveQueriesConfig, "walBytesMax" | "walPauseMs">;
 export class WalPause {
   readonly #path: string;
   readonly #limits: Limits;
+  /** When the current or last pause ends. */
   #untilMs = -Infinity;
 
   constructor(databasePath: string, limits: Limits) {

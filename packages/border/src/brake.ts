@@ -1,6 +1,7 @@
 /**
- * Stops mass removals. A region that seems to lose many apps at once has more likely lost sight of them, so its published apps
- * stay until an operator confirms that they are gone.
+ * Stops a region from withdrawing too many apps from the global index within a sliding time window. If many apps seem
+ * to disappear at once, it is more likely that the publisher's data is wrong than that they have stopped. The apps then
+ * stay in the index until an operator confirms that they are gone.
  */
 import type { SummaryConfig } from "./config.js";
 
@@ -21,7 +22,7 @@ export class Brake {
     return total < withdrawFloor || total <= (advertised + already) * withdrawFractionMax;
   }
 
-  /** `apps` rows were removed. */
+  /** Records that `apps` rows were removed. */
   note(apps: number, nowMs: number): void {
     const last = this.#recent.at(-1);
     if (last?.atMs === nowMs) this.#recent[this.#recent.length - 1] = { atMs: nowMs, apps: last.apps + apps };

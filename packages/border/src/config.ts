@@ -1,27 +1,39 @@
-/** Times and limits of the summary. All borders of a region use the same, because otherwise they would disagree. */
+/**
+ * The timings and limits of the summary, the list of apps that a region publishes to the global index. Most of them
+ * slow down removals: an app that disappears stays published for a "hold-down" period, and mass removals need an
+ * operator's confirmation. All agents of a region use the same settings, because they would otherwise disagree about
+ * what to publish.
+ */
 import { assert } from "@patina/base";
 
 export interface SummaryConfig {
-  /** From an app's disappearance to the removal of its row. Restarts and deploys take less than 5 s. */
+  /**
+   * The delay between an app's disappearance and the removal of its row. Restarts and deployments take less than 5 s.
+   */
   readonly holdDownMs: number;
   /** The longest hold-down of an app that keeps flapping. It stays published meanwhile. */
   readonly holdDownMaxMs: number;
-  /** Disappearances without a penalty; each further one doubles the hold-down. Deploys never reach this number. */
+  /**
+   * How often an app may disappear before each further time doubles its hold-down. Deployments never reach this number.
+   */
   readonly flapsFree: number;
-  /** Half of an app's flaps are forgiven in this time. */
+  /** An app's count of disappearances halves in this time. */
   readonly flapHalfLifeMs: number;
-  /** Apps with recorded flaps. When full, the one that flapped longest ago is dropped. */
+  /** The most apps whose disappearances are counted. The least recent one is forgotten first. */
   readonly flappersMax: number;
-  /** Removed apps whose last stamps are remembered. When full, the one removed longest ago is dropped. */
+  /** The most removed apps whose last timestamps are remembered. The oldest removal is forgotten first. */
   readonly withdrawnMax: number;
   /** The fraction of its rows that a region may remove within `brakeWindowMs` without confirmation. */
   readonly withdrawFractionMax: number;
-  /** Fewer removals in a window are always allowed. */
+  /** Fewer removals than this within one window are always allowed. */
   readonly withdrawFloor: number;
   readonly brakeWindowMs: number;
-  /** Rows per region. Further apps are refused with an effect, and published ones stay. */
+  /** The most apps that a region publishes. Further apps are rejected and reported, and published apps stay. */
   readonly appsMax: number;
-  /** Refused apps that are remembered. Beyond this, routers ask the region about every unknown app until another agent publishes. */
+  /**
+   * The most rejected apps that are remembered. Beyond this, routers ask the region about every unknown app until
+   * another agent publishes.
+   */
   readonly overflowMax: number;
 }
 

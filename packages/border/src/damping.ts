@@ -1,6 +1,7 @@
 /**
- * Flap damping that favours presence: an app that disappears repeatedly stays published longer each time. A router's damping
- * (RFC 2439) hides the flapping route instead, which prolongs the outage.
+ * Decides how long an app stays in the global index after it disappears from a region. An app that disappears
+ * repeatedly ("flaps") stays published for longer each time, so that it does not keep rewriting the index. BGP's flap
+ * damping (RFC 2439) hides a flapping route instead, which would prolong the outage.
  */
 import type { SummaryConfig } from "./config.js";
 

@@ -1,7 +1,8 @@
 /**
- * Decides what a region publishes to the global tier: only changes of an app's presence or class, with slow and limited removals.
- * It also decides which agent publishes, to which router, and when the index is audited. It must not read the store or send
- * anything; `regional/src/border/` does both.
+ * This package is the logic of a region's publisher (the "border"), which tells the global index which apps run in the
+ * region. It publishes only when an app appears, disappears, or changes between serving and standby, and it delays and
+ * limits removals. It also decides which agent publishes, to which router, and when the index is audited. It must not
+ * read the database or send anything: `regional/src/border/` does both.
  */
 export { defaultSummaryConfig } from "./config.js";
 export { type PlacementClass } from "./summary.js";

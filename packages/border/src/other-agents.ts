@@ -1,41 +1,52 @@
-/** Compares the region's last heartbeat at a router with the members that an agent knows. Only routers see both sides of a cut. */
+/**
+ * Detects agents of the same region that this agent cannot see, by comparing the region's last heartbeat at a router
+ * with the members known here. Only routers see both sides of a network partition. The comparison reveals a divided
+ * region, in which a rival agent is publishing too. It also keeps an agent that started empty from founding a region
+ * that already exists.
+ */
 
 export interface RegionAtRouter {
-  /** The publisher first, then the agents that it saw. */
+  /** The URL of the publisher, followed by those of the agents that it could reach. */
   readonly apis: readonly string[];
   readonly ageMs: number;
   /** For how long the router has heard only that publisher. Earlier releases do not say. */
   readonly solePublisherMs?: number | undefined;
-  /** An agent that takes turns with that publisher. */
+  /** An agent whose heartbeats alternate with that publisher's. */
   readonly rival?: string | undefined;
 }
 
 export interface KnownHere {
-  /** The APIs of this agent, and of the live members that its data names. */
+  /** The URLs of this agent, and of the live members that its database lists. */
   readonly apis: ReadonlySet<string>;
-  /** The data names members that are not here, so it is older than the present ones. */
+  /** The database lists members that are not present, so its data predates the present members. */
   readonly hasPast: boolean;
 }
 
-/** Empty agents take a region for lost after this silence, and found it anew. */
+/** After this long without a heartbeat, empty agents treat the region as lost, and start it afresh. */
 const LOST_AFTER_MS = 300_000;
-/** Two publishers overwrite each other's heartbeat, so a router of an earlier release does not show the other at every look. */
+/**
+ * How long a rival is remembered. Two publishers overwrite each other's heartbeat, so a router of an earlier release
+ * does not show the rival at every check.
+ */
 const REMEMBERED_MS = 60_000;
 /** A heartbeat's age is only as exact as two hosts' clocks. */
 const MARGIN_MS = 5000;
 /** Longer than the other side of a partition needs to restart or replace its publisher. */
 const SOLE_PUBLISHER_MS_MIN = 60_000;
-/** A router's answer counts for this long. An agent that is about to drop rows asks again and again. */
+/**
+ * How long a router's confirmation of a sole publisher is valid. An agent that is about to delete rows keeps asking.
+ */
 const WITNESSED_MS = 10_000;
 
 export class OtherAgents {
-  /** The agents of the last heartbeat that are no live members here. */
+  /** The agents in the last heartbeat that are not live members here. */
   strangers: readonly string[] = [];
-  /** This agent began empty, and the region seems to exist without it. */
+  /** This agent started empty, and the region seems to exist without it. */
   isDoubted = false;
+  /** This agent started empty, and has not yet ruled out that the region exists without it. */
   #isUnproven: boolean;
   #rival: { readonly api: string; readonly sinceMs: number; beatMs: number } | undefined;
-  /** By API, when its agent last came or went here. Entries older than a minute are dropped. */
+  /** When each agent last joined or left, by its URL. Entries older than a minute are dropped. */
   readonly #metMs = new Map<string, number>();
   #lookedMs = 0;
   #undividedAtMs = -Infinity;
@@ -65,7 +76,8 @@ export class OtherAgents {
     const isSole = api !== undefined && apis.has(api) && (region?.solePublisherMs ?? Infinity) >= SOLE_PUBLISHER_MS_MIN;
     this.#undividedAtMs = isSole ? nowMs : -Infinity;
     this.#lookedMs = nowMs;
-    // A publisher that restarts, and then stops or crashes, has also taken turns. So turns prove nothing about one that was just here.
+    // A publisher that restarts and then stops or crashes also causes alternating heartbeats, so they prove nothing
+    // about an agent that was just here.
     const isApart = (it = ""): boolean => !apis.has(it) && !this.#isMetLately(it, nowMs);
     const named = region?.rival === undefined ? undefined : [region.rival, api].find((it) => isApart(it));
     if (named !== undefined) this.#rival = { api: named, sinceMs: -Infinity, beatMs: nowMs };
@@ -79,7 +91,10 @@ export class OtherAgents {
     return nowMs - this.#undividedAtMs < WITNESSED_MS;
   }
 
-  /** An agent that went on publishing for this region after it was missed here. A publisher that has died is none. */
+  /**
+   * An agent that kept publishing for this region after this agent lost contact with it. A publisher that has died is
+   * not a rival.
+   */
   get rival(): string | undefined {
     if (this.#rival === undefined) return undefined;
     const { api, sinceMs, beatMs } = this.#rival;

@@ -1,6 +1,7 @@
 /**
- * Remembers the apps that a region has beyond its limit. They are not in the index, but the region's heartbeat counts them. So routers
- * know that their map lacks some of the region's apps, and never call one of them absent.
+ * Remembers the apps that a region cannot publish because it has reached its limit of rows in the global index. The
+ * region's heartbeat still counts them. Routers therefore know that their map lacks some of the region's apps, and
+ * never report such an app as absent.
  */
 import type { Hlc } from "@patina/base";
 import type { PlacementClass } from "./rows.js";
@@ -20,7 +21,10 @@ export class Overflow {
     this.#appsMax = appsMax;
   }
 
-  /** Once an app was forgotten, its end would go unnoticed. From then on this is more than can be remembered. */
+  /**
+   * The number of waiting apps. Once one could not be remembered, its deletion would go unnoticed, so the count then
+   * stays above the limit.
+   */
   get size(): number {
     return this.#hasForgotten ? this.#appsMax + 1 : this.#apps.size;
   }

@@ -1,11 +1,14 @@
-/** Which global agents a worker knows, and in which order it tries them. */
+/**
+ * Maintains the list of routers (global agents) that a worker knows, and the order in which it tries them. A worker
+ * starts with its configured addresses, and learns others by asking each router which routers are running.
+ */
 import { rendezvous, usableApi } from "@patina/base";
 
-/** Further global agents are not learned. */
+/** The most addresses that a worker learns in addition to the configured ones. */
 export const LEARNED_ROUTERS_MAX = 16;
 
 export interface RouterList {
-  /** `global.apis`. These are never dropped. */
+  /** The addresses in the setting `global.apis`, which are never dropped. */
   readonly configured: readonly string[];
   readonly learned: readonly string[];
   /** The addresses that gave no answer when all were last asked. */
@@ -14,19 +17,19 @@ export interface RouterList {
   readonly allowsHttp?: boolean;
 }
 
-/** The running members of the global tier, by the address that has named them. */
+/** For each address that responded, the running routers that it listed. */
 export type RouterAnswers = ReadonlyMap<string, readonly string[]>;
 
 /**
- * Silent addresses come last. Configured ones come before learned ones, since they may be a proxy that the operator wants to be
- * used. `key` spreads the callers over the rest.
+ * Unresponsive addresses come last. Configured addresses come before learned ones, because they may be a proxy that the
+ * operator wants used. Within each group, `key` spreads different callers over the routers.
  */
 export function routersInOrder({ configured, learned, silent }: RouterList, key: string): string[] {
   const all = [...rendezvous(key, configured), ...rendezvous(key, learned)];
   return [...all.filter((api) => !silent.includes(api)), ...all.filter((api) => silent.includes(api))];
 }
 
-/** The list after all its addresses were asked. An outage makes a worker forget nothing. */
+/** Updates the list after all its addresses were asked. If none responded, no address is forgotten. */
 export function afterAnswers(list: RouterList, answers: RouterAnswers): RouterList {
   const { configured, learned } = list;
   const silent = [...configured, ...learned].filter((api) => !answers.has(api));
@@ -37,7 +40,10 @@ export function afterAnswers(list: RouterList, answers: RouterAnswers): RouterLi
   return withRouters({ ...list, learned: [], silent }, running);
 }
 
-/** Adds addresses, which displace the known ones beyond the limit. A worker that is configured for HTTPS learns no plain HTTP. */
+/**
+ * Adds addresses, which displace older learned ones at the limit. A worker that is configured for HTTPS learns no plain
+ * HTTP address.
+ */
 export function withRouters(list: RouterList, heard: readonly string[]): RouterList {
   const { configured, learned, silent, allowsHttp = configured.some((api) => api.startsWith("http:")) } = list;
   const usable = heard.flatMap((api) => usableApi(api) ?? []).filter((api) => allowsHttp || api.startsWith("https:"));

@@ -1,16 +1,23 @@
-/** The rows that the index should have for a region, with their sums by part. */
+/**
+ * Holds the rows that the global index should have for one region, one row per app. Each row belongs to a part, chosen
+ * by a hash of the app's name, and each part has a running checksum. The publisher's audit compares these checksums
+ * with a router's, and reads only the parts that differ.
+ */
 import { type Hlc, partOf, PartSums } from "@patina/base";
 
 export type PlacementClass = "serving" | "standby";
 
 export interface Row {
   readonly app: string;
-  /** Kept, since an audit picks the rows of a few parts out of all. */
+  /** The row's part, which is cached because an audit filters all rows by it. */
   readonly part: number;
   /** The published class. Change it with `Rows.setClass`. */
   class: PlacementClass;
-  /** Never decreases, and increases with every published change, so that an earlier message cannot undo a later one. */
+  /**
+   * The row's timestamp. It increases with every published change, so that a delayed message cannot undo a later one.
+   */
   highWater: Hlc;
+  /** False if the app has disappeared from the region, and its row is waiting to be withdrawn. */
   isObserved: boolean;
 }
 

@@ -1,13 +1,14 @@
 /**
- * Reduces a region's data to one row per app for the global tier. A row changes only with the app's presence or class, so a
- * thousand other updates send nothing.
+ * Reduces a region's data to one row per app for the global index. A row changes only when the app appears, disappears,
+ * or changes its class (serving or standby), so a thousand other updates send nothing.
  *
  *   absent ──seen──► advertised ──gone──► hold-down ──over──► due ──brake allows──► absent
  *                        ▲   └──deleted─────────────────────────┤
  *                        └──────────────seen again──────────────┴── (brake holds: stays due, and advertised)
  *
- * The first few borders of the region run this on the same data and have the same state; only the publisher sends rows. Removals are
- * slow on purpose: a superfluous row costs one question to the region, but a missing row makes a running app unfindable.
+ * The first few agents of the region run this on the same data and have the same state, but only the publisher sends
+ * rows. Removals are slow on purpose: each waits for a hold-down period, and the brake stops mass removals. A
+ * superfluous row (a "ghost") costs one request to the region, but a missing row makes a running app unfindable.
  */
 import { amongParts, assert, type Hlc, type IndexParts, type Now, unreachable } from "@patina/base";
 import { Brake } from "./brake.js";
@@ -27,18 +28,21 @@ export interface SummaryTimer {
 
 export interface IndexRow {
   readonly app: string;
-  /** Undefined for a removed row whose stamp is still known. */
+  /** Undefined for a removed row whose timestamp is still known. */
   readonly class: PlacementClass | undefined;
-  /** The high-water mark of the row in the index; 0 for an older generation. */
+  /** The row's timestamp in the index, or 0 if it is from an older generation. */
   readonly highWater?: Hlc;
-  /** The app's high-water mark in this border's data. If it is lower than the row's, this border is behind. */
+  /** The latest timestamp of the app's rows at this agent. If it is lower than `highWater`, this agent is behind. */
   readonly detailHighWater?: Hlc;
   /** The row must be published again, even if its class is right. */
   readonly isOutdated?: boolean;
 }
 
 export type SummaryInput =
-  /** The app's present state in the region; no class if it has no row. `deliberate`: deleted, not lost. */
+  /**
+   * The app's present class, or undefined if the region lacks it. `deliberate` means that it was deleted on purpose,
+   * and skips the hold-down.
+   */
   | {
       readonly kind: "observed";
       readonly app: string;
@@ -47,11 +51,11 @@ export type SummaryInput =
       readonly deliberate?: boolean;
     }
   /**
-   * The region's rows in the index, including removed ones, since changes with lower stamps would be lost. Needed after every
-   * change of role, and regularly. With `parts`, nothing is known of the index outside them.
+   * The region's rows in the index, to be audited regularly and after every change of role. Removed rows are included,
+   * because a change with an earlier timestamp would lose against them. With `parts`, only those parts were read.
    */
   | { readonly kind: "index"; readonly rows: readonly IndexRow[]; readonly parts?: IndexParts | undefined }
-  /** Publish only with complete data: otherwise every row looks like a ghost. */
+  /** Set `publishing` only with complete data, because every row would otherwise look superfluous. */
   | { readonly kind: "role"; readonly publishing: boolean }
   | { readonly kind: "wake"; readonly timer: SummaryTimer }
   | { readonly kind: "confirm-withdrawals" };
@@ -60,7 +64,10 @@ export type SummaryEffect =
   | { readonly kind: "publish"; readonly app: string; readonly class: PlacementClass; readonly highWater: Hlc }
   | { readonly kind: "withdraw"; readonly app: string; readonly highWater: Hlc }
   | { readonly kind: "wake"; readonly afterMs: number; readonly timer: SummaryTimer }
-  /** The brake stops `apps` removals `of` this many rows, which needs an alert. With 0 apps it has released them. */
+  /**
+   * The brake is holding back the removal of `apps` rows out of `of`, which needs an alert. `apps` is 0 once none is
+   * held.
+   */
   | { readonly kind: "held"; readonly apps: number; readonly of: number }
   /** An audit found missing, wrong or outdated rows, and rows of absent apps. */
   | { readonly kind: "repair"; readonly missing: number; readonly ghosts: number }
@@ -136,7 +143,7 @@ export class Summary {
     return effects;
   }
 
-  /** The last observation, whatever is published. */
+  /** The app's class as last observed in the region, regardless of what is published. */
   classOf(app: string): PlacementClass | undefined {
     const row = this.#rows.get(app);
     return row?.isObserved === true ? row.class : undefined;
@@ -157,7 +164,7 @@ export class Summary {
     return this.#overflow;
   }
 
-  /** The sums that a router's map should have, in `count` parts. */
+  /** The checksums that a router's map should have, in `count` parts. */
   sums(count: number): number[] {
     return this.#rows.sums(count);
   }
@@ -187,7 +194,7 @@ export class Summary {
     if (!row.isObserved) this.#onReturn(row, now);
     if (row.class === input.class) return;
     this.#rows.setClass(row, input.class);
-    // A changed definition of an app changes its class without any newer data.
+    // The timestamp must increase even without newer data, as when the schema's definition of an app has changed.
     row.highWater = greater(row.highWater, publishedAt + 1n);
     this.#publish(row);
   }
@@ -240,8 +247,8 @@ export class Summary {
   }
 
   /**
-   * Compares the index with this border's data. A ghost is removed like any other row, with the brake. A row that is newer than
-   * this border's data is left alone, since this border may be cut off from its region.
+   * Compares the index with this agent's data. A superfluous row is removed like any other, subject to the brake. A row
+   * that is newer than this agent's data is left alone, because this agent may be cut off from its region.
    */
   #audit(rows: readonly IndexRow[], parts: IndexParts | undefined, now: Now): void {
     const isRead = parts && amongParts(parts);
@@ -251,7 +258,9 @@ export class Summary {
     for (const row of this.#rows.values()) {
       if (isRead?.(row.part) === false) continue;
       const held = indexed.get(row.app);
-      if (held?.isOutdated !== true && held !== undefined && (held.class === row.class || isAhead(held))) continue;
+      const needsNoRepair =
+        held !== undefined && held.isOutdated !== true && (held.class === row.class || isAhead(held));
+      if (needsNoRepair) continue;
       // The row is due for removal, and another agent has already removed it.
       if (!row.isObserved && held?.class === undefined) continue;
       row.highWater = greater(row.highWater, held?.detailHighWater ?? 0n);
@@ -262,7 +271,8 @@ export class Summary {
       const { app, class: placement, detailHighWater = 0n } = held;
       if (placement === undefined || this.#rows.has(app) || isAhead(held)) continue;
       if (this.#rows.size >= this.#config.appsMax + this.#config.overflowMax) break;
-      // Another publisher may have had room for an app that waits here. It keeps its row, beyond the limit.
+      // Another publisher may have had room for an app that is in the overflow here. That app keeps its row, despite
+      // the limit.
       const row = this.#rows.add(app, placement, detailHighWater, this.#overflow.remove(app));
       if (row.isObserved) continue;
       this.#due.add(row);
@@ -274,8 +284,9 @@ export class Summary {
   }
 
   /**
-   * Removes all due rows or none. Rows in hold-down count as well: a border loses sight of its region app by app, so the first
-   * removal must wait until it is clear whether more follow, and the last while apps return.
+   * Removes all due rows or none. Rows in hold-down count towards the brake too, because a publisher with bad data
+   * loses its apps one by one, and the first removal must wait until it is clear whether more follow. Likewise, nothing
+   * is removed while held apps are still returning.
    */
   #settle(now: Now): void {
     const gone = this.#due.size + this.#holdDown.size;
@@ -327,7 +338,7 @@ export class Summary {
   }
 }
 
-/** True if the index has a newer stamp than this border's data. */
+/** Whether the index has a later timestamp than this agent's data. */
 function isAhead({ highWater = 0n, detailHighWater = 0n }: IndexRow): boolean {
   return highWater > detailHighWater;
 }

@@ -1,6 +1,7 @@
 /**
- * Remembers the stamps of removed rows. An app that returns without newer data, as after a change of the schema's definition of
- * an app, must still outrank its own removal.
+ * Remembers the timestamps at which a region's publisher withdrew apps from the global index. In the index, the later
+ * timestamp wins, and a row's timestamp normally comes from the app's data. An app can return without newer data, for
+ * example after the schema's definition of an app has changed, and its new row must still win against its own removal.
  */
 import type { Hlc } from "@patina/base";
 
@@ -13,7 +14,10 @@ export class WithdrawnStamps {
     this.#appsMax = appsMax;
   }
 
-  /** A removal with the stamp of the row itself gets the next one in the index (`ObjectWrites` in the store). */
+  /**
+   * Records a removal. The index gives a removal one tick more than the row's own timestamp (see the database's
+   * `ObjectWrites`).
+   */
   note(app: string, highWater: Hlc): void {
     this.#stamps.delete(app); // Keeps the map ordered by the last removal.
     this.#stamps.set(app, highWater + 1n);
@@ -21,7 +25,9 @@ export class WithdrawnStamps {
     if (this.#stamps.size > this.#appsMax && oldest !== undefined) this.#stamps.delete(oldest);
   }
 
-  /** The stamp for the returning app's row: that of its data, or a later one if the index would drop it. */
+  /**
+   * The timestamp for a returning app's row: that of its data, or a later one if that would lose against the removal.
+   */
   next(app: string, highWater: Hlc): Hlc {
     const removedAt = this.#stamps.get(app);
     this.#stamps.delete(app);

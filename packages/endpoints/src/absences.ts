@@ -1,19 +1,20 @@
 /**
- * Decides when a host that stays away is removed, and when its rows are dropped. Only time in which a running agent has missed the host
- * counts. That time is recorded now and then, so that it adds up over restarts and changes of the counting agent.
+ * Decides when a region automatically removes a host that stays away, and when it deletes that host's rows. The
+ * region's coordinator calls it, and writes the records that it returns. An absence counts only while a running agent
+ * observes it. The total is recorded periodically, so that it adds up across restarts and changes of coordinator.
  *
  *   away ──the region's limit──► removed: its machines are hidden ──three more days──► dropped: its rows are deleted
  *
- * The host's own agent lifts the record in any state, and writes its rows again.
+ * If the host returns at any stage, its own agent clears the record and writes its rows again.
  */
 import { type AbsenceRecord, type Orders, removedNodes } from "./worker-orders.js";
 
 export interface MissedHost {
-  /** Any name that stays the same. */
+  /** Any identifier that stays the same from one call to the next. */
   readonly id: string;
-  /** Since when this agent has missed it, by its monotonic clock. */
+  /** When this agent lost contact with the host, by its monotonic clock. */
   readonly sinceMs: number;
-  /** It has said goodbye, or most members have missed it. */
+  /** The host's agent has stopped cleanly, or most members have lost contact with it. */
   readonly isDeparted: boolean;
   readonly record: AbsenceRecord | undefined;
 }
@@ -21,13 +22,19 @@ export interface MissedHost {
 const DAY_MS = 86_400_000;
 
 export const ABSENCE_MS = {
-  /** A host may have returned while this agent was down, and not have been heard of yet. */
+  /**
+   * This agent must observe an absence for this long before it writes anything. The host may have returned while this
+   * agent was down, and not have made contact yet.
+   */
   missedMin: 30_000,
-  /** A restart of the counting agent loses at most this much. */
+  /** How often the total is recorded. A restart of the coordinator loses at most this much of it. */
   recordEvery: 900_000,
-  /** Half of a region cannot tell a split from a loss, so it waits this much longer. */
+  /**
+   * The extra wait if no departure is recorded. Half of a region cannot tell a network partition from the loss of the
+   * other half.
+   */
   withoutDeparture: DAY_MS,
-  /** Outlasts a weekend. Until then a returning host needs to write nothing again. */
+  /** How long the rows are kept after the removal. A host that returns after a weekend need not rewrite them. */
   rowsKept: 3 * DAY_MS,
 } as const;
 
@@ -46,7 +53,10 @@ export function areGivenUp(orders: Orders, nodes: readonly string[]): boolean {
 
 export class AbsenceCount {
   readonly #generation: number;
-  /** By host, the record that this agent saw last, and when the absence would have begun if all of it had been witnessed here. */
+  /**
+   * For each host, `recordedMs` is the total in the record that this agent saw last. `beganMs` is when the absence
+   * would have begun if this agent had observed all of it.
+   */
   #counts = new Map<string, { readonly sinceMs: number; readonly recordedMs: number; readonly beganMs: number }>();
 
   constructor(generation: number) {
@@ -54,8 +64,10 @@ export class AbsenceCount {
   }
 
   /**
-   * `missed` are all hosts that count now. Returns the records to write. Rows are dropped only if `isUndivided`: the two sides of a
-   * partition would drop each other's, and all machines would be missing for a moment when they meet.
+   * Returns the records to write. `missed` lists all hosts whose absence currently counts.
+   *
+   * Rows are dropped only if `isUndivided` confirms that there is no network partition. Otherwise the two sides would
+   * drop each other's rows, and all machines would briefly be missing when the sides reconnect.
    */
   due<T extends MissedHost>(
     missed: readonly T[],
@@ -68,10 +80,9 @@ export class AbsenceCount {
     return missed.flatMap((host): [T, AbsenceRecord][] => {
       const { id, sinceMs, record } = host;
       if (record?.droppedIn === this.#generation) return [];
-      const [last, recordedMs] = [
-        before.get(id)?.sinceMs === sinceMs ? before.get(id) : undefined,
-        record?.awayMs ?? 0,
-      ];
+      const last = before.get(id)?.sinceMs === sinceMs ? before.get(id) : undefined;
+      const recordedMs = record?.awayMs ?? 0;
+      // If the record has been cleared since the last call, the count starts again.
       const wasLifted = record === undefined && (last?.recordedMs ?? 0) > 0;
       const beganMs = wasLifted ? nowMs : Math.min(last?.beganMs ?? sinceMs, nowMs - recordedMs);
       this.#counts.set(id, { sinceMs, recordedMs, beganMs });

@@ -1,4 +1,7 @@
-/** Reads the address of a machine as its row has it: `HOST`, `HOST:PORT`, `[IPV6]:PORT`, or a bare IPv6 address. */
+/**
+ * Parses and formats the address in a machine's row, which is `HOST`, `HOST:PORT`, `[IPV6]:PORT` or a bare IPv6
+ * address. A machine whose address cannot be parsed is never listed as an endpoint.
+ */
 
 export interface Address {
   /** An IP address, or a host name in lower case. */
@@ -7,11 +10,11 @@ export interface Address {
 }
 
 const PORT_MAX = 65_535;
-/** With the name of a service or a machine, such as `worker-1` or `db_1.internal`. */
+/** Accepts single labels and underscores too, as in `worker-1` or `db_1.internal`. */
 const HOST_NAME = /^(?=.{1,253}$)[a-z0-9_]([a-z0-9_-]{0,62}(?<!-))?(\.[a-z0-9_]([a-z0-9_-]{0,62}(?<!-))?)*$/;
 const IPV4 = /^(25[0-5]|2[0-4]\d|1?\d?\d)(\.(25[0-5]|2[0-4]\d|1?\d?\d)){3}$/;
 
-/** Undefined if nothing can connect to it. */
+/** Returns undefined if the text is not an address to which a client could connect. */
 export function parseAddress(text: string): Address | undefined {
   const trimmed = text.trim();
   if (isIpv6(withoutZone(trimmed))) return { host: withoutZone(trimmed), port: undefined };
@@ -23,7 +26,7 @@ export function parseAddress(text: string): Address | undefined {
     return isIpv6(host) ? { host, port } : undefined;
   }
   const host = plain.toLowerCase().replace(/\.$/, "");
-  // A name that ends in a number is a misspelt address.
+  // A name whose last label is a number, such as `10.0.0.256`, is a mistyped IP address.
   const isName = HOST_NAME.test(host) && !/(^|\.)\d+$/.test(host);
   return IPV4.test(host) || isName ? { host, port } : undefined;
 }

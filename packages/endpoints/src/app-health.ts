@@ -1,13 +1,20 @@
-/** Counts an app's machines by their health, for metrics and warnings. */
+/**
+ * Counts an app's machines by their health, for metrics and warnings. A machine is `passing` if it is healthy, and
+ * `failing` if it fails a health check. It is `silent` if its state cannot be confirmed, for example because its worker
+ * is unreachable.
+ */
 import type { ListedMachine } from "./judge.js";
 import { type Cause, isFailing, isLastResort } from "./out.js";
 
 export const HEALTHS = ["passing", "failing", "silent"] as const;
-/** Stopped and drained machines, and those in maintenance, are in no count. */
+/** Machines that are stopped, drained or in maintenance are not counted. */
 export type AppHealth = Readonly<Record<(typeof HEALTHS)[number], number>>;
 export const NO_MACHINES: AppHealth = { passing: 0, failing: 0, silent: 0 };
 
-/** Adds the machines to `before`. A failing machine of a silent worker or registrar is silent, since its check may pass by now. */
+/**
+ * Adds the machines to the counts in `before`. A failing machine whose worker or registrar is unreachable counts as
+ * `silent`, because its check may be succeeding by now.
+ */
 export function healthOf(machines: readonly ListedMachine[], before = NO_MACHINES): AppHealth {
   const health = { ...before };
   for (const { isStarted, check, reason } of machines) {
@@ -18,12 +25,12 @@ export function healthOf(machines: readonly ListedMachine[], before = NO_MACHINE
   return health;
 }
 
-/** Checks have emptied the app, unlike a scale-down to zero. */
+/** Whether failed checks have left the app without a healthy machine. False for an app that was scaled down to zero. */
 export function isAllFailing({ passing, failing }: AppHealth): boolean {
   return passing === 0 && failing > 0;
 }
 
-/** As causes of an app's trouble in one region. */
+/** The texts that explain why an app is unhealthy in one region. */
 export const CAUSE_TEXTS: Readonly<Record<Cause, string>> = {
   "region-drained": "the region is drained",
   "region-lost": "the routers cannot reach the region",

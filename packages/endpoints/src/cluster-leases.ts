@@ -1,42 +1,54 @@
 /**
- * The leases of registrars of Kubernetes clusters. Their rows have no worker, so that any agent can change them, and such a lease moves to
- * whichever agent its registrar calls.
+ * Tracks the leases of Kubernetes registrars, the processes that write a row for each pod of a Kubernetes cluster. A
+ * registrar keeps renewing its lease at an agent to show that its rows are up to date. Pod rows have no worker, so any
+ * agent can change them, and the lease moves to whichever agent the registrar calls.
  *
- * Pods run on without their registrar and their API server. So a silent registrar's lease is first only marked, and lapses much later.
+ * Pods keep running without their registrar and their API server. When the renewals stop, the lease is therefore only
+ * flagged at first, and expires much later.
  */
 import { LEASE_TICKS, type RegistrarReport, type RegistrarState, reportIn } from "./registrar-leases.js";
 
-/** In the place of a worker's name. The `boot` of such a lease names the worker whose agent holds it. */
+/**
+ * Takes the place of the worker name in a Kubernetes lease. The lease's `boot` field names the worker whose agent holds
+ * it.
+ */
 export const NO_WORKER = "";
 
-/** So long pods stay as last known. It outlasts the replacement of a dead node's pods, and most upgrades of a control plane. */
+/**
+ * How long pods keep their last known state after their lease is flagged. This covers the replacement of a dead node's
+ * pods, and most upgrades of a control plane.
+ */
 export const OUTLAST_MINUTES = 15;
 
 const START = "k8s:";
 const NAME = /^[a-z0-9][a-z0-9.-]{0,62}$/;
 const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
-/** Undefined if no cluster or namespace can have this name. A registrar of one namespace has its own lease, for only those rows. */
+/**
+ * Returns the source (the name of the lease) for a Kubernetes cluster, or undefined if either name is invalid. A
+ * registrar that watches one namespace has its own lease, which covers only that namespace's rows.
+ */
 export function sourceOfCluster(cluster: string, namespace?: string): string | undefined {
   if (!NAME.test(cluster)) return undefined;
   if (namespace === undefined) return START + cluster;
   return NAMESPACE.test(namespace) ? `${START}${cluster}:${namespace}` : undefined;
 }
 
-/** Undefined for the sources of a worker. */
+/** Returns the Kubernetes cluster that a source names, or undefined for a worker's source such as `docker`. */
 export function clusterOfSource(source: string): string | undefined {
   const [cluster = "", namespace] = source.slice(START.length).split(":");
   return sourceOfCluster(cluster, namespace) === source ? cluster : undefined;
 }
 
-/** How the ids of a registrar's rows begin. */
+/** The prefix that the ids of all of a registrar's rows share. */
 export function rowPrefix(worker: string, source: string): string {
   return worker === NO_WORKER ? `${source.replaceAll(":", "/")}/` : `${worker}/${source}/`;
 }
 
 /**
- * The prefixes of those `ids` for which no registrar vouches. The leases of a cluster and of its namespaces overlap after `--namespace`
- * was added or dropped, and one running registrar is enough for a row.
+ * Returns the prefixes of those `ids` that a `silent` registrar covers and no `running` registrar does. Registrars are
+ * given by their row prefixes. The leases of a cluster and of its namespaces overlap after `--namespace` was added or
+ * dropped, and one running registrar is enough for a row.
  */
 export function silentPrefixes(
   silent: readonly string[],
@@ -46,26 +58,28 @@ export function silentPrefixes(
   const found = silent.flatMap((prefix) => {
     const unkept = ids.filter((id) => id.startsWith(prefix) && !running.some((kept) => id.startsWith(kept)));
     if (!running.some((kept) => kept.startsWith(prefix))) return unkept.length > 0 ? prefix : [];
+    // Some namespaces of this cluster have a running registrar, so list the other namespaces individually.
     return unkept.map((id) => id.slice(0, id.indexOf("/", prefix.length) + 1) || id);
   });
   return [...new Set(found)];
 }
 
-/** Whether nothing has renewed this lease lately. Its rows pass until it has lapsed. */
+/** Whether the lease has expired or is flagged as not renewed. A flagged lease's rows stay healthy until it expires. */
 export function isSilent({ isLapsed, report }: RegistrarState): boolean {
   return isLapsed || reportIn(report).silentSinceMs !== undefined;
 }
 
+/** What this agent knows about the agents that can hold a lease. */
 export interface Holders {
-  /** Whether this worker's agent answers. */
+  /** Whether this worker's agent is reachable. */
   readonly isUp: (worker: string) => boolean;
-  /** This agent is the one that ends the leases of silent agents. */
+  /** Whether this agent is the coordinator, which expires the leases held by unreachable agents. */
   readonly isInCharge: () => boolean;
 }
 
 export class ClusterLeases {
   readonly #self: string;
-  /** By source, the ticks since this agent has had a sign of life. */
+  /** For each source, the number of ticks since its last renewal here, or since its holder was last reachable. */
   readonly #quiet = new Map<string, { readonly holder: string; readonly ticks: number }>();
 
   /** `self` is this agent's worker. */
@@ -73,7 +87,10 @@ export class ClusterLeases {
     this.#self = self;
   }
 
-  /** The state to write, if any. Only a renewal takes a lease over, so the former holder never takes it back. */
+  /**
+   * Notes a renewal, and returns the state to write, if it has changed. Only a renewal moves a lease to another agent,
+   * so the former holder never takes it back by itself.
+   */
   renew(source: string, report: RegistrarReport, stored: readonly RegistrarState[]): RegistrarState[] {
     this.#quiet.delete(source);
     const is = { source, isLapsed: false, boot: this.#self, report: JSON.stringify(report) };
@@ -81,7 +98,7 @@ export class ClusterLeases {
     return was?.isLapsed === false && was.boot === is.boot && was.report === is.report ? [] : [is];
   }
 
-  /** Call it every second. */
+  /** Counts the time without renewals. Call it every second. */
   tick(stored: readonly RegistrarState[], { isUp }: Holders): void {
     const before = new Map(this.#quiet);
     this.#quiet.clear();
@@ -92,7 +109,7 @@ export class ClusterLeases {
     }
   }
 
-  /** The leases that this agent has to mark or to end. */
+  /** Returns the new states of the leases that this agent has to flag or to expire. */
   due(stored: readonly RegistrarState[], { isInCharge }: Holders, wallMs: number): RegistrarState[] {
     return stored.flatMap((state) => {
       const quiet = this.#quiet.get(state.source);
@@ -101,7 +118,8 @@ export class ClusterLeases {
       const report = reportIn(state.report);
       if (report.silentSinceMs === undefined)
         return [{ ...state, report: JSON.stringify({ ...report, silentSinceMs: wallMs }) }];
-      // The mark outlasts restarts and moves of the lease. The ticks end a wait that a wrong clock has marked.
+      // The flag's timestamp survives restarts and moves of the lease. The ticks limit the wait in case a clock that
+      // was ahead wrote that timestamp.
       const silentSeconds = Math.max((wallMs - report.silentSinceMs) / 1000, quiet.ticks - LEASE_TICKS);
       return silentSeconds > OUTLAST_MINUTES * 60 ? [{ ...state, isLapsed: true }] : [];
     });

@@ -1,12 +1,14 @@
 /**
- * Decides which running workers this agent cannot confirm, so that lists prefer the machines of other workers in the same region.
- * It changes no host's state and records nothing. Decision 96 has the reasons.
+ * Decides which running workers are unconfirmed, meaning that this agent cannot be sure that it has their current rows.
+ * A worker can be `late` (its changes are overdue), `returning` (it was declared dead, and its changes have not arrived
+ * since) or `flapping` (it keeps losing contact). Endpoint lists then prefer the machines of other workers in the same
+ * region. The decision changes no host's state, and is not stored. Design decision 96 gives the reasons.
  */
 import type { AgentSeen } from "./host-states.js";
 import type { Unconfirmed } from "./out.js";
 
 const CONFIRMATION = {
-  /** A worker is `late` once this copy may lack changes that the worker made this long ago. */
+  /** A worker is `late` once this replica may lack changes that the worker made this long ago. */
   behindMs: 8000,
   /** It stays `late` until its lag is below this, so that a lag near the limit does not move traffic back and forth. */
   caughtUpMs: 3000,
@@ -25,18 +27,18 @@ export interface Peer {
   readonly state: AgentSeen["state"];
   /** Changes with each start of its process. */
   readonly boot: number;
-  /** Its latest changes are overdue here. */
+  /** The peer's latest changes are overdue at this agent. */
   readonly isLate: boolean;
 }
 
-/** The judging agent. */
+/** The state of the agent that evaluates its peers. */
 export interface Reader {
   readonly worker: string;
-  /** Its copy as a whole is current. */
+  /** The agent's replica as a whole is current. */
   readonly isCurrent: boolean;
-  /** It hears less than half of its region, so a peer's silence may be its own fault. */
+  /** The agent can reach less than half of its region, so a loss of contact may be its own fault. */
   readonly isCutOff: boolean;
-  /** Whether this copy has every change that the node made before that time. */
+  /** Whether this replica has every change that the node made before `untilMs`. */
   readonly hasCaughtUpWith: (node: string, untilMs: number) => boolean;
 }
 
@@ -45,7 +47,7 @@ interface Trouble {
   boot: number;
   lateSinceMs?: number | undefined;
   isLagging?: boolean;
-  /** When it was last seen dead. Set until it has caught up with that time. */
+  /** When the peer was last seen dead. Cleared once its changes up to that time have arrived. */
   deadAtMs?: number | undefined;
   /** Set while it is out of contact: declared dead, or both suspected and late. */
   isOut?: boolean;

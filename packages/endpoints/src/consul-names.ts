@@ -1,31 +1,34 @@
 /**
- * Consul's names for the machines of an app with a tag, as the DNS and xDS read them. The app is one label, so the tag may have dots.
+ * Parses Consul's service names, which Patina's DNS and xDS servers both accept. A name selects an app, an optional
+ * tag, and the regions to use. The app is a single label, so the tag may contain dots.
  *
  *   [TAG.]APP.service.consul                the caller's own region
  *   [TAG.]APP.service.REGION[.dc].consul    that region
- *   [TAG.]APP.query.consul                  all regions, by their shares
+ *   [TAG.]APP.query.consul                  all regions, by their shares of the traffic
  */
 
 export const CONSUL_DOMAIN = "consul";
 
 export interface ConsulName {
   readonly app: string;
-  /** None or one, in lower case. */
+  /** At most one tag, in lower case. */
   readonly tags: readonly string[];
   readonly scope: "own" | "shared" | { readonly region: string };
 }
 
-/** These prefixes of RFC 2782 name no tag. */
+/** In RFC 2782's form `_APP._TAG`, these labels stand for no tag. */
 const PROTOCOLS = ["_tcp", "_udp"];
 
-/** `labels` are those before the domain. Undefined for any other name. */
+/** Parses the labels that precede the domain. Returns undefined if they match none of Consul's forms. */
 export function readConsulName(labels: readonly string[]): ConsulName | undefined {
   const lower = labels.map((label) => label.toLowerCase());
   const end = lower.at(-1) === "dc" && lower.at(-3) === "service" ? lower.length - 1 : lower.length;
+  // The kind is the label `service` or `query`. If it is not the last label, a region follows it.
   const isLast = ["service", "query"].includes(lower[end - 1] ?? "");
   const kindAt = isLast ? end - 1 : end - 2;
   if (kindAt < 1 || labels.includes("") || (!isLast && lower[kindAt] !== "service")) return undefined;
-  const scope = isLast ? (lower[kindAt] === "query" ? "shared" : "own") : { region: lower[end - 1] ?? "" };
+  const scopeOfKind = lower[kindAt] === "query" ? "shared" : "own";
+  const scope = isLast ? scopeOfKind : { region: lower[end - 1] ?? "" };
   const [first = "", second = ""] = labels;
   if (kindAt === 2 && first.startsWith("_") && second.startsWith("_")) {
     const tag = second.toLowerCase();

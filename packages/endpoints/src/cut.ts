@@ -1,16 +1,23 @@
-/** Chooses the machines that stay in a list which is too long. It judges them first, so that a limit never hides all that serve. */
+/**
+ * Chooses which machines to keep when an app has more in one region than a response may hold. Health is evaluated
+ * first, so that the limit never fills the response with stopped machines while it leaves out the healthy ones.
+ */
 import { type EndpointRules, type MachineRow, type RegionMachines, usefulnessOf } from "./judge.js";
 import { tagsOf } from "./labels.js";
 
 interface Cut {
+  /** The inputs, other than the rows, from which the result was computed. */
   readonly key: readonly unknown[];
   readonly rows: readonly MachineRow[];
 }
 
-/** Answers ask again and again while an app stays the same. */
+/** Caches the last result for each array of rows, because an unchanged app is requested many times. */
 const lastCuts = new WeakMap<readonly MachineRow[], Cut>();
 
-/** At most `max` of the region's rows, in their order. Passing machines stay first, and among equals the tags take turns. */
+/**
+ * Returns at most `max` of the region's rows, in their original order. Healthy machines are kept first. Equally healthy
+ * machines are picked from each tag in turn, so that a rare tag such as `primary` keeps its machine.
+ */
 export function cutMachines(
   region: Omit<RegionMachines, "region">,
   max: number,
@@ -32,7 +39,7 @@ export function cutMachines(
   const judged = instances.map((row, at) => {
     const [rank, tags = []] = [usefulnessOf(region, row, rules), tagged[at]];
     const ofTags = (tags.length === 0 ? [""] : tags).map((tag) => takeTurn(`${rank} ${tag}`));
-    // If each machine also has a tag of its own, all have the first turn.
+    // If every machine also has a unique tag, all machines get the first turn. Rarer tags then break the tie.
     const rarity = tags.reduce((sum, tag) => sum + 1 / (counts.get(tag) ?? 1), 0);
     return { at, rank, turn: ofTags.reduce((least, turn) => Math.min(least, turn)), rarity };
   });

@@ -1,9 +1,13 @@
-/** Interprets an app's history: which changes took an endpoint away or redirected it, and which of them belong together. */
+/**
+ * Interprets the history of an app's machines from a client's point of view. It tells which changes removed an endpoint
+ * or changed its address, and which changes belong to one deployment, so that they can be reported or reverted
+ * together.
+ */
 import { parseAddress } from "./address.js";
 import type { HistoryChange, MachineState } from "./history.js";
 import type { EndpointRules } from "./judge.js";
 
-/** Changes of one app with shorter pauses between them count as one deploy. */
+/** Changes of one app count as one deployment unless a longer pause than this separates them. */
 export const DEPLOY_PAUSE_MS = 120_000;
 
 export type EndpointEffect = "added" | "deleted" | "stopped" | "address-changed";
@@ -13,14 +17,17 @@ export function startedStateOf({ only }: EndpointRules): string | undefined {
   return Object.entries(only).find(([column]) => column.toLowerCase() === "state")?.[1];
 }
 
-/** Whether the row itself asks for traffic. The history records an empty state for a table without that column. */
+/**
+ * Whether the machine is started and has a valid address. The history records an empty state for a table without a
+ * `state` column, which counts as started.
+ */
 export function isEndpoint(machine: MachineState | null, startedState: string | undefined): boolean {
   if (machine === null) return false;
   const isStarted = startedState === undefined || machine.state === startedState || machine.state === "";
   return isStarted && parseAddress(machine.address) !== undefined;
 }
 
-/** Undefined if callers saw no difference, as when a stopped machine is deleted. */
+/** Returns undefined if clients saw no difference, as when a stopped machine is deleted. */
 export function effectOnEndpoint(
   { from, to }: Pick<HistoryChange, "from" | "to">,
   startedState: string | undefined,

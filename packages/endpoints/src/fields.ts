@@ -1,6 +1,7 @@
 /**
- * The fields of an endpoint. Its type, its schema in the HTTP API and the columns of short records all follow from this table, so a
- * field that has `read` needs no other line on the agents' side.
+ * Declares the fields of an endpoint in one table, `ENDPOINT_FIELDS`. The type `Endpoint`, its schema in the HTTP API,
+ * and the columns that agents send each other for endpoint lists are all derived from the table. To add a field that
+ * comes from the machine's row, agents need only a new entry with a `read` function.
  */
 import { type MachineRow, tagsOf, weightOf, WEIGHTS } from "./labels.js";
 
@@ -18,9 +19,9 @@ export type Field = {
     readonly kind: Kind;
     readonly isRequired?: true;
     readonly about: string;
-    /** The columns that it is made of, in lower case. A table need not have them. */
+    /** The columns from which the field is derived, in lower case. A user's table may lack them. */
     readonly columns?: readonly string[];
-    /** For a field that depends on the row alone. Undefined leaves it out. */
+    /** Computes a field that depends only on the row. If it returns undefined, the field is omitted. */
     readonly read?: (row: MachineRow) => FieldKinds[Kind] | undefined;
   };
 }[keyof FieldKinds];
@@ -68,7 +69,9 @@ type ValuesOf<Names extends keyof Fields> = { readonly [Name in Names]: FieldKin
 
 export type Endpoint = ValuesOf<NamesWith<{ isRequired: true }>> & Partial<ValuesOf<keyof Fields>>;
 
-/** What is known of a machine before any caller asks: where it is, and whether it passes. */
+/**
+ * A machine's identity, location and health: the fields that have no `read` function and do not depend on the client.
+ */
 export type Whereabouts = Omit<Endpoint, NamesWith<{ read: unknown }> | "share">;
 
 const FIELDS: readonly (readonly [string, Field])[] = Object.entries(ENDPOINT_FIELDS);
@@ -76,7 +79,7 @@ const FIELDS: readonly (readonly [string, Field])[] = Object.entries(ENDPOINT_FI
 /** Every column that some field reads. */
 export const ENDPOINT_COLUMNS: readonly string[] = [...new Set(FIELDS.flatMap(([, { columns = [] }]) => columns))];
 
-/** Takes only the fields of an endpoint from `whereabouts`. */
+/** Builds an endpoint from `base` and the row. Any other properties of `base` are left out. */
 export function endpointOf(whereabouts: Whereabouts, row: MachineRow): Endpoint {
   const endpoint: Record<string, unknown> = {};
   for (const [name, { read }] of FIELDS) {

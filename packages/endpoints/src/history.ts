@@ -1,4 +1,7 @@
-/** The history of an app's machines, as regions record it and routers merge it. Times are ISO 8601 in UTC, so they sort as text. */
+/**
+ * Types and helper functions for the change history of an app's machines. Each region records its own history, and a
+ * router merges those of several regions. Times are ISO 8601 in UTC, so they sort as text.
+ */
 
 export interface MachineState {
   readonly state: string;
@@ -7,40 +10,42 @@ export interface MachineState {
 }
 
 export interface HistoryChange {
-  /** By the clock of the agent that wrote the row. */
+  /** The time of the change, by the clock of the agent that wrote the row. */
   readonly at: string;
   readonly region: string;
   readonly id: string;
   /** The new state, `moved` or `removed`. */
   readonly change: string;
-  /** Null before the machine existed, and after it. */
+  /** `from` is null for a new machine, and `to` is null for a deleted one. */
   readonly from: MachineState | null;
   readonly to: MachineState | null;
 }
 
-/** What the answering agent of a region has seen. */
+/** The period for which a region's responding agent has the full history. */
 export interface HistoryCoverage {
   readonly region: string;
   readonly complete_since: string;
-  /** Times in which it did not run. It knows only the last change of each machine from them. */
+  /** Periods in which the agent was not running. For these, it knows only the last change of each machine. */
   readonly gaps: readonly { readonly from: string; readonly to: string }[];
 }
 
+/** The fields that say how complete a history response is. */
 export interface HistoryEnd {
   readonly regions: readonly HistoryCoverage[];
   readonly missing: readonly { readonly region: string; readonly reason: string }[];
-  /** The limit has cut the list off. */
+  /** The limit has truncated the list. */
   readonly more: boolean;
 }
 
 export interface History extends HistoryEnd {
-  /** The newest first. */
+  /** Sorted with the newest change first. */
   readonly changes: readonly HistoryChange[];
 }
 
+/** An app's machines as they were at the time `at`. */
 export interface PastMachines extends HistoryEnd {
   readonly at: string;
-  /** False if a region is missing, had a gap at that time, or has more machines. */
+  /** False if a region is missing, had a gap at that time, or has more machines than are listed. */
   readonly complete: boolean;
   readonly machines: readonly (MachineState & { readonly region: string; readonly id: string })[];
 }
@@ -50,7 +55,7 @@ export function changeBetween(from: MachineState | null, to: MachineState | null
   return from?.state === to.state ? "moved" : to.state || "added";
 }
 
-/** The change in words for people. The JSON says `moved` for a new address, but that is also what `patina move` does to a machine. */
+/** Describes the change for people. It avoids the JSON's word `moved`, which could be confused with `patina move`. */
 export function changeText({ from, to }: Pick<HistoryChange, "from" | "to">): string {
   if (to === null) return "deleted";
   if (from?.state !== to.state) return changeBetween(from, to);

@@ -1,111 +1,130 @@
 /**
- * The state of a host, from the region's records and one agent's view, and what each state means. Nothing here is stored, so a host that
- * returns counts again at once. A drain or a shutdown holds back a name in any state: `worker-orders.ts` has those.
+ * Defines the states of a host and their effects, such as whether its machines get traffic. Each agent computes these
+ * states from the region's replicated records and its own observations (see `worker-health.ts`). No state is stored, so
+ * a host's return takes effect immediately. A drain or a shutdown applies to a worker name in any state, and is handled
+ * in `worker-orders.ts`.
  */
 
-/** An agent of the region, as another one sees it. */
+/** What the observing agent knows about one agent of its region. */
 export interface AgentSeen {
   readonly node: string;
-  /** Undefined for an agent of an earlier release, which does not name it. */
+  /** Undefined for an agent of an earlier release, which does not record its worker name. */
   readonly worker: string | undefined;
-  /** Undefined if membership does not know the agent. */
+  /** The agent's state in the membership protocol, or undefined if the protocol does not know the agent. */
   readonly state: "alive" | "suspect" | "dead" | "left" | undefined;
   /** False once the agent was evicted. */
   readonly isEnlisted: boolean;
-  /** It was dead when this agent last ran. */
+  /** The agent was dead when the observing agent last ran. */
   readonly wasDead?: boolean;
-  /** This copy may lack changes that the agent has made while it was away. */
+  /** This replica may lack changes that the agent made while it was away. */
   readonly isBehind?: boolean;
-  /** A restore has dropped it, and its host is expected back: the time since the first host returned. */
+  /**
+   * Set if a restore has evicted the agent and its host is expected back. It is the time since the first host returned.
+   */
   readonly awaitedForMs?: number | undefined;
-  /** An operator takes its host to another region, and its machines run on meanwhile. */
+  /** An operator is moving the host to another region, and its machines keep running meanwhile. */
   readonly isInTransfer?: boolean;
-  /** The agent has given its worker another name since. */
+  /** The agent has since changed its worker name, and `worker` is the old name. */
   readonly isFormerName?: boolean;
-  /** The departure that the region has recorded. It outlasts restarts, and membership's memory. */
+  /**
+   * The departure that the region has recorded. Unlike `state`, it survives restarts and is not forgotten over time.
+   */
   readonly departure?: { readonly how: "left" | "dead"; readonly agoMs: number } | undefined;
-  /** By an operator. */
+  /** An operator has removed the host. */
   readonly isRemoved?: boolean;
   /** The region has not recorded its worker's name yet. */
   readonly isUnnamed?: boolean;
-  /** The nodes of older hosts with its worker's name. */
+  /** The node ids of the hosts that got the same worker name earlier. */
   readonly elders?: readonly string[];
 }
 
 interface Meaning {
-  /** For its machines. */
+  /** Whether the host's machines get traffic. With `last-resort`, they do only if the app has no healthy machine. */
   readonly traffic: "yes" | "last-resort" | "no";
-  /** Its agent may write its worker's rows. */
+  /** The host's agent may write its worker's rows. */
   readonly writes: boolean;
-  /** It counts in majorities, if it is enlisted. */
+  /** Whether the host counts towards majorities, provided that it has not been evicted. */
   readonly votes: "yes" | "until-departed" | "no";
-  /** A newer host of its name has to wait. */
+  /** A newer host with the same worker name has to wait. */
   readonly holdsName: boolean;
-  /** Its absence counts for the automatic removal, and `status` reports it until it is evicted or removed. */
+  /**
+   * The host's absence counts towards its automatic removal, and `status` reports it until it is evicted or removed.
+   */
   readonly isMissed: boolean;
 }
 
 // prettier-ignore
 export const HOST_STATES = {
-  /** It is heard. */
+  /** The host is reachable. */
   up:            { traffic: "yes",         writes: true,  votes: "yes",            holdsName: true,  isMissed: false },
-  /** It is heard, but its name is not recorded yet, or an older host holds that. */
+  /** The host is reachable, but its worker name is not recorded yet, or an older host holds the name. */
   waiting:       { traffic: "yes",         writes: false, votes: "yes",            holdsName: true,  isMissed: false },
-  /** It is back after an eviction. Its rows here may be days old, and no list's age has counted them since. */
+  /** The host is back after an eviction. Its rows in this replica may be days old, which no list's age reflects. */
   "catching-up": { traffic: "no",          writes: true,  votes: "yes",            holdsName: true,  isMissed: false },
-  /** This agent has just started, or the region was just restored. The first host to return must not get the traffic of all. */
+  /**
+   * The observing agent has just started, or the region was just restored. Without this state, the first host to return
+   * would get the whole region's traffic.
+   */
   awaited:       { traffic: "yes",         writes: true,  votes: "yes",            holdsName: true,  isMissed: false },
-  /** It has said goodbye a moment ago, as every restart and upgrade does, or it is in transfer. */
+  /** The agent has just stopped cleanly, as in every restart and upgrade, or its host is moving to another region. */
   restarting:    { traffic: "yes",         writes: true,  votes: "no",             holdsName: true,  isMissed: false },
-  /** It is not heard, but this agent may be the isolated one. */
+  /** The host is unreachable, but the observing agent may itself be isolated. */
   doubted:       { traffic: "yes",         writes: true,  votes: "yes",            holdsName: false, isMissed: false },
-  /** It is not heard. */
+  /** The host is unreachable. */
   silent:        { traffic: "last-resort", writes: true,  votes: "until-departed", holdsName: false, isMissed: true },
-  /** It has said goodbye earlier. */
+  /** The agent stopped cleanly more than a minute ago. */
   stopped:       { traffic: "no",          writes: true,  votes: "no",             holdsName: false, isMissed: true },
-  /** It is evicted: by the region's limit, a day's absence, a restore, or a successor after its shutdown. Or it has another name now. */
+  /**
+   * The node has changed its worker name, or was evicted: by an automatic removal, after a day's absence, by a restore,
+   * or by a successor after its shutdown.
+   */
   gone:          { traffic: "no",          writes: true,  votes: "no",             holdsName: false, isMissed: true },
-  /** An operator has removed it. */
+  /** An operator has removed the host. */
   removed:       { traffic: "no",          writes: true,  votes: "no",             holdsName: false, isMissed: false },
 } as const satisfies Record<string, Meaning>;
 
 export type HostState = keyof typeof HOST_STATES;
 
-/** What an agent's contact says, before its name and an operator's removal count. */
+/** A host's state judged by contact alone, before name conflicts and an operator's removal are considered. */
 export type Presence = Exclude<HostState, "waiting" | "removed">;
 
-/** What the judging agent remembers of another. */
+/** What the observing agent remembers about another agent. */
 export interface AbsenceMemory {
-  /** For how long it has not been heard. So a farewell that arrives late gives a dead host no further minute. */
+  /**
+   * How long the agent has been unreachable. The grace period counts from the start of this time, so a delayed leave
+   * message does not give a dead host another minute of traffic.
+   */
   readonly awayForMs: number;
   /** It was evicted while it was away, and its changes have not arrived since. */
   readonly wasEvicted: boolean;
 }
 
 const GRACE_MS = {
-  /** Every restart and upgrade announces a departure. */
+  /** The time to return after a clean stop, which is part of every restart and upgrade. */
   left: 60_000,
   /** After its own start, an agent needs this long to hear of all others. */
   unheard: 20_000,
 } as const;
 
-/** A suspected agent is still heard: most suspicions are refuted. */
+/** A suspected agent still counts as reachable, because most suspicions are refuted. */
 export function isHeard({ state }: AgentSeen): boolean {
   return state === "alive" || state === "suspect";
 }
 
-/** How the agent went, if it is not heard. */
+/** The agent's membership state or, failing that, what is recorded or remembered about how it went away. */
 export function lastWordOf({ state, departure, wasDead }: AgentSeen): AgentSeen["state"] {
   return state ?? departure?.how ?? (wasDead === true ? "dead" : undefined);
 }
 
-/** Only the whole region's view can make a silent agent `doubted`. */
+/**
+ * Computes one agent's presence. It is never `doubted`, because that depends on how many other agents are reachable.
+ */
 export function presenceOf(agent: AgentSeen, { awayForMs, wasEvicted }: AbsenceMemory): Exclude<Presence, "doubted"> {
   const { isEnlisted, departure, awaitedForMs = Infinity } = agent;
   const last = lastWordOf(agent);
   const unlessBehind = <T>(state: T) => (wasEvicted && agent.isBehind === true ? "catching-up" : state);
   if (isHeard(agent)) return unlessBehind("up" as const);
-  // Nobody expects an evicted agent back, so it gets no time.
+  // An evicted agent is not expected back, so it gets no grace period unless a restore evicted it.
   if (!isEnlisted)
     return last === undefined && awaitedForMs < GRACE_MS.unheard ? unlessBehind("awaited" as const) : "gone";
   if (last === "dead") return "silent";
@@ -114,14 +133,14 @@ export function presenceOf(agent: AgentSeen, { awayForMs, wasEvicted }: AbsenceM
   return isRestarting ? unlessBehind("restarting" as const) : "stopped";
 }
 
-/** `presences` has those of the agent and of its elders. */
+/** `presences` must include the agent itself, and the older hosts with its worker name. */
 export function stateOf(agent: AgentSeen, presences: ReadonlyMap<string, Presence>): HostState {
   const presence = presences.get(agent.node) ?? "gone";
   if (agent.isRemoved === true) return "removed";
   return presence === "up" && (agent.isUnnamed === true || holderAmong(agent.elders, presences)) ? "waiting" : presence;
 }
 
-/** The first of these nodes that holds its name. */
+/** Returns the first of these nodes whose state lets it hold its worker name. */
 export function holderAmong(
   nodes: readonly string[] = [],
   presences: ReadonlyMap<string, Presence>,
@@ -129,6 +148,7 @@ export function holderAmong(
   return nodes.find((node) => HOST_STATES[presences.get(node) ?? "gone"].holdsName);
 }
 
+/** Whether the agent counts towards majorities. */
 export function votes({ isEnlisted, departure }: AgentSeen, presence: Presence): boolean {
   const { votes: when } = HOST_STATES[presence];
   return isEnlisted && (when === "yes" || (when === "until-departed" && departure === undefined));

@@ -1,7 +1,7 @@
 /**
- * Decides which machines get traffic, and how much: the state of each host, registrars' leases, moves between regions, weights and
- * shares. Every interface gets its verdicts from here, so that all agree. It must not read a clock or the store; callers pass the
- * facts and the time.
+ * This package decides which machines get traffic, and how much. It covers the state of each host, registrars' leases,
+ * moves between regions, weights, and the regions' shares of the traffic. HTTP, DNS, xDS and the Consul API all use it,
+ * so that they agree. It must not read a clock or the database: callers pass in the facts and the time.
  */
 export { AbsenceCount, absenceOf, areAutoRemoved, areGivenUp, type MissedHost } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";

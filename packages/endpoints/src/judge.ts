@@ -1,4 +1,9 @@
-/** Judges each machine of an app: where it can be reached, whether it passes, and whether it may get traffic. No caller is known here. */
+/**
+ * Evaluates each machine of an app: its address, whether it is healthy, and whether it may get traffic. The input is
+ * each region's rows, with what that region reports about its workers and registrars. Every interface uses
+ * `listMachines`, so all agree on a machine's health. Ordering and filtering for a particular client happen later, in
+ * `callerList`.
+ */
 import { type Address, isIpv4, isIpv6, parseAddress } from "./address.js";
 import type { Whereabouts } from "./fields.js";
 import { type MachineRow, weightOf } from "./labels.js";
@@ -16,17 +21,23 @@ import {
 
 export type { MachineRow };
 
-/** By column, the workers in it that are down. A region sends every column that names workers, even if all of them run. */
+/**
+ * For each column that holds worker names, the workers that are down. A region sends every such column, even if no
+ * worker is down.
+ */
 export type DownWorkers = Readonly<Record<string, Readonly<Record<string, "dead" | "left">>>>;
 
-/** How a region stands that has fallen silent. A `returning` one answers again, but not yet for long enough to come first. */
+/**
+ * The state of a region with which contact was lost. A `returning` region responds again, but has not done so for long
+ * enough to rank first.
+ */
 export type Contact = "lost" | "returning";
 
-/** The part of a region's answer that the list is made of. */
+/** The fields of a region's response from which an endpoint list is built. */
 export interface RegionMachines {
   readonly region: string;
   readonly instances: readonly MachineRow[];
-  /** Missing from agents of an earlier release. */
+  /** Agents of an earlier release do not send this field. */
   readonly hosts?: DownWorkers;
   readonly moves?: Moves;
   readonly out?: Out;
@@ -40,16 +51,19 @@ export interface EndpointRules {
   readonly addressColumn: string;
   /** Machines with other values in these columns are left out. */
   readonly only: Readonly<Record<string, string>>;
-  /** A mostly failing region shares its traffic with the next ones. */
+  /** Whether a region whose machines are mostly unhealthy shares its traffic with the next nearest regions. */
   readonly spills?: boolean;
 }
 
 export const defaultEndpointRules: EndpointRules = { addressColumn: "address", only: { state: "started" } };
 
-/** Regions that fell silent within this time of each other are equally likely to run. */
+/** Regions that became unreachable within this time of each other are equally likely to be running. */
 const LOST_TOGETHER_MS = 10_000;
 
-/** Confirmed machines take over only if they have this share of the weight already. Otherwise a guess would send all traffic to a canary. */
+/**
+ * Confirmed machines take over from unconfirmed ones only if they already have this share of the weight. Otherwise,
+ * replication lag alone could send all traffic to a canary.
+ */
 const CONFIRMED_SHARE_MIN = 1 / 4;
 
 /** The column that names the worker in tables that do not say which one does. */
@@ -57,22 +71,24 @@ export const WORKER_COLUMN = "worker";
 
 export interface ListedMachine extends Whereabouts {
   readonly row: MachineRow;
-  /** The row has the values that the rules ask for. */
+  /** The row has the values that `EndpointRules.only` requires. */
   readonly isStarted: boolean;
   /**
-   * It may get traffic. Critical machines may not, unless none passes: then those of silent workers, registrars and regions may, since a
-   * wrong address costs one failed connection, and an empty list an outage.
+   * The machine may get traffic. If the app has no healthy machine, Patina fails open, and uses the machines of
+   * unreachable workers, registrars and regions. A wrong address costs one failed connection, whereas an empty list
+   * causes an outage.
    */
   readonly isUsed: boolean;
-  /** Why it is critical. */
+  /** Why the machine's health is `critical`. */
   readonly reason?: Reason;
-  /** The output of the check for which its registrar has stopped it. */
+  /** The output of the failed check for which the registrar has stopped the machine. */
   readonly check?: string;
 }
 
 /**
- * Every machine with an address, in all regions or in some, for tools that also show those that get no traffic. `isAccepted` says which
- * rows the caller will keep, because an unconfirmed machine yields only to one of those.
+ * Evaluates every machine that has an address, including those that get no traffic. `only` limits the result to some
+ * regions. `isAccepted` says which rows the caller will keep, because an unconfirmed machine is demoted only in favour
+ * of those rows.
  */
 export function listMachines(
   regions: readonly RegionMachines[],
@@ -96,12 +112,12 @@ export function listMachines(
   });
 }
 
-/** Why nothing vouches for a row of this region's answer, whatever its state. */
+/** Why the row's worker, registrar or region makes it unhealthy, whatever the row's own state is. */
 export function reasonFor(region: RegionMachines, row: MachineRow): Reason | undefined {
   return standingOf({ region: region.region, row, hosts: region.hosts }, region.out, defaultEndpointRules).reason;
 }
 
-/** In words, why a row of this region's answer does not pass. Undefined if it does. */
+/** Explains in words why a row is unhealthy. Returns undefined for a healthy row. */
 export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
   const { id, reason } = standingOf({ ...region, row, hosts: region.hosts }, region.out, rules);
   const unmet = unmetIn(row, rules);
@@ -111,8 +127,8 @@ export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointR
 }
 
 /**
- * Whether a row passes, and otherwise why not. Undefined for one that is not meant to serve, such as a stopped one. A started row without
- * an address passes, since a batch job needs none.
+ * Returns `passing` for a healthy row, and otherwise the cause. Returns undefined for a row that is not meant to serve,
+ * such as a stopped machine. A started row without an address is healthy, because a batch job needs none.
  */
 export function troubleOf(
   region: RegionMachines,
@@ -125,9 +141,11 @@ export function troubleOf(
   return reason ?? (namesAddress(row, rules) && addressOf(row, rules) === undefined ? "invalid-address" : "passing");
 }
 
-/** Sums up an app's rows in one region, a page at a time. */
+/** Determines whether an app is unhealthy in one region, from rows that are added a page at a time. */
 export class AppTrouble {
+  /** The result so far for rows with an address. One healthy row settles it. */
   #addressed: ReturnType<typeof troubleOf>;
+  /** The same for rows without an address. */
   #others: ReturnType<typeof troubleOf>;
 
   add(region: RegionMachines, rules: EndpointRules): void {
@@ -139,7 +157,10 @@ export class AppTrouble {
     }
   }
 
-  /** Undefined unless the app is hurt. Rows without an address are no endpoints, so they count only if it has no others. */
+  /**
+   * Undefined unless the app is unhealthy. Rows without an address are not endpoints, so they count only if the app has
+   * no other rows.
+   */
   get cause(): Cause | undefined {
     const trouble = this.#addressed ?? this.#others;
     return trouble === "passing" ? undefined : trouble;
@@ -150,7 +171,10 @@ function namesAddress(row: MachineRow, { addressColumn }: EndpointRules): boolea
   return (valueOf(row, addressColumn) ?? "") !== "";
 }
 
-/** From the most useful row down: it passes, it is the last resort, it is started, it is not, and it has no address. */
+/**
+ * Ranks a row for truncation, where lower is more useful: 0 is healthy, 1 is usable when failing open, 2 is started but
+ * excluded, and 3 is not started. A row without an address gets 4 if it is started, and otherwise 5.
+ */
 export function usefulnessOf(
   { hosts, out }: Omit<RegionMachines, "region">,
   row: MachineRow,
@@ -179,6 +203,7 @@ interface Judged {
   readonly check: string | undefined;
 }
 
+/** The healthy machines or, if there are none, those to which Patina fails open. */
 function toUse(started: readonly Judged[]): readonly Judged[] {
   const passing = started.filter(({ reason }) => reason === undefined);
   const lastResort = () => started.filter(({ reason }) => isLastResort(reason) || reason === "region-lost");
@@ -200,8 +225,8 @@ function judgeAll(
 }
 
 /**
- * Often only the way to a region's agents is broken. So its machines stay as they were unless a better region can take their traffic:
- * a live one, or one that was heard much later.
+ * Makes a lost region's machines critical, but only if a better region can take their traffic: a live region, or one
+ * whose last contact was much later. Often only the route to a region's agents is broken, and its machines still work.
  */
 function withLostRegions(all: Judged[], lost: readonly RegionMachines[]): Judged[] {
   const ages = new Map(lost.map(({ region, ageMs = 0 }) => [region, ageMs]));
@@ -216,8 +241,10 @@ function withLostRegions(all: Judged[], lost: readonly RegionMachines[]): Judged
 }
 
 /**
- * Demotion only chooses among the passing machines of one region, so it never empties a list or moves traffic to another region. The DNS
- * and xDS can use only some kinds of address, so a machine yields only to machines of its own kind.
+ * Demotes the machines of unconfirmed workers, whose current rows may not have arrived, so that other machines get
+ * their traffic. Demotion only chooses among one region's healthy machines, so it never empties a list or moves traffic
+ * to another region. DNS and xDS can use only some kinds of address, so the replacements must have the same kind of
+ * address.
  */
 function withDemotions(
   all: Judged[],
@@ -233,7 +260,8 @@ function withDemotions(
     `${region} ${isIpv4(host)} ${isIpv6(host)} ${port === undefined}`;
   const weights = new Map<string, { confirmed: number; total: number }>();
   for (const it of all.filter((each) => passes(each) && isAccepted(each.row))) {
-    const [{ confirmed = 0, total = 0 } = {}, weight] = [weights.get(groupOf(it)), weightOf(it.row)];
+    const { confirmed = 0, total = 0 } = weights.get(groupOf(it)) ?? {};
+    const weight = weightOf(it.row);
     weights.set(groupOf(it), { confirmed: confirmed + (isUnconfirmed(it) ? 0 : weight), total: total + weight });
   }
   const isReplaceable = (it: Judged): boolean => {
@@ -247,12 +275,15 @@ function withDemotions(
   );
 }
 
-/** Only then does the judgement depend on what the caller accepts. */
+/** Whether any region reports unconfirmed workers. Only then does `listMachines` depend on `isAccepted`. */
 export function hasUnconfirmed(regions: readonly Pick<RegionMachines, "out">[]): boolean {
   return regions.some(({ out }) => out?.unconfirmed !== undefined);
 }
 
-/** The rows of this region's answer that yield to confirmed machines, which `reasonFor` and `whyOut` cannot tell from one row. */
+/**
+ * The rows that are demoted in favour of confirmed machines. `reasonFor` and `whyOut` cannot tell this from a single
+ * row.
+ */
 export function demotedRows(region: RegionMachines, rules: EndpointRules): Set<MachineRow> {
   const machines = hasUnconfirmed([region]) ? listMachines([region], rules, region.region) : [];
   return new Set(machines.filter(({ reason }) => reason === "unconfirmed").map(({ row }) => row));
@@ -276,6 +307,7 @@ function judge(place: PlacedMachine, out: Out | undefined, rules: EndpointRules)
   return { endpoint, row, isStarted, reason, check: isStarted ? undefined : failedCheck(id, out, row) };
 }
 
+/** Finds a row's id and worker, and any reason that its region reports for not using the machine. */
 function standingOf({ row, hosts }: PlacedMachine, out: Out | undefined, rules: EndpointRules) {
   const columns = hosts === undefined ? [WORKER_COLUMN] : Object.keys(hosts);
   const column = columns.find((name) => typeof row[name] === "string" && row[name] !== "");
@@ -285,7 +317,10 @@ function standingOf({ row, hosts }: PlacedMachine, out: Out | undefined, rules: 
   return { id, worker, reason: reasonOf({ id, worker, isWorkerDown }, out) };
 }
 
-/** A user's table may have no column `id`. Then the address names the machine, and a row with neither is no endpoint. */
+/**
+ * A user's table may have no `id` column, in which case the address identifies the machine. A row with neither is not
+ * an endpoint.
+ */
 export function machineIdOf(row: MachineRow, { addressColumn }: EndpointRules): string {
   const { id } = row;
   if (typeof id === "string" || typeof id === "number" || typeof id === "bigint") return String(id);
@@ -306,7 +341,7 @@ function addressOf(row: MachineRow, { addressColumn }: EndpointRules): Address |
   return typeof text === "string" ? parseAddress(text) : undefined;
 }
 
-/** SQL ignores the case of a column's name. */
+/** Reads a column regardless of the case of its name, as SQL does. */
 function valueOf(row: MachineRow, column: string): unknown {
   if (column in row) return row[column];
   return row[Object.keys(row).find((name) => name.toLowerCase() === column.toLowerCase()) ?? column];

@@ -1,20 +1,29 @@
-/** Reads the columns `tags`, `weight` and `meta` of a machine. Any program may write them, so an odd value must not fail a whole list. */
+/**
+ * Reads the `tags`, `weight` and `meta` columns of a machine's row. Any client may write these columns, so the
+ * functions tolerate unexpected values: one malformed row must not fail a whole endpoint list.
+ */
 
 /** One machine as its region stores it. */
 export type MachineRow = Readonly<Record<string, unknown>>;
 
-/** Begins the tag that holds the weight in a table without such a column. Agents of every release pass tags on. */
+/**
+ * The prefix of the tag that holds the weight if the table has no `weight` column. Agents of every release forward
+ * tags.
+ */
 export const WEIGHT_TAG = "patina.weight=";
 export const WEIGHTS = { usual: 1, min: 0.001, max: 65_535 } as const;
-/** Marks a stopped machine that is meant to serve. It changes together with the state, so it costs one row however many fail. */
+/**
+ * Tags a machine that is meant to serve, but was stopped for a failed check. The tag is written together with the
+ * state, so each failure changes one row, however many machines are failing.
+ */
 export const FAILING_TAG = "patina.failing";
 
-/** Lists of tags leave these out. */
+/** Whether Patina uses the tag internally, and hides it from lists of tags. */
 export function isReservedTag(tag: string): boolean {
   return tag.startsWith(WEIGHT_TAG) || tag === FAILING_TAG;
 }
 
-/** Without the reserved ones. */
+/** The machine's tags, without the reserved ones. */
 export function tagsOf(row: MachineRow): string[] {
   return allTagsOf(row).filter((tag) => !isReservedTag(tag));
 }
@@ -24,7 +33,10 @@ export function hasFailingTag(row: MachineRow): boolean {
   return typeof tags === "string" && tags.includes(FAILING_TAG) && allTagsOf(row).includes(FAILING_TAG);
 }
 
-/** From the column `weight`, or else from its tag. Anything but a positive number counts as none: only a drain takes all traffic away. */
+/**
+ * Reads the weight from the `weight` column, or else from the weight tag. Anything but a positive number is ignored,
+ * because only a drain may take all traffic away.
+ */
 export function weightOf(row: MachineRow): number {
   const { tags } = row;
   const isTagged = typeof tags === "string" && tags.includes(WEIGHT_TAG);
@@ -38,7 +50,7 @@ function weightIn(value: unknown): number | undefined {
   return weight > 0 ? Math.min(WEIGHTS.max, Math.max(WEIGHTS.min, weight)) : undefined;
 }
 
-/** A JSON array, or words with commas between them. */
+/** Parses the `tags` column, which is a JSON array or a comma-separated list. */
 function allTagsOf({ tags }: MachineRow): string[] {
   if (typeof tags !== "string") return [];
   const list = jsonIn(tags, "[");
@@ -49,7 +61,7 @@ function allTagsOf({ tags }: MachineRow): string[] {
     .filter((tag) => tag !== "");
 }
 
-/** A JSON object. */
+/** Parses the `meta` column, which is a JSON object. Only scalar values are kept. */
 export function metaOf({ meta }: MachineRow): Record<string, string> {
   return scalarsOf(typeof meta === "string" ? (jsonIn(meta, "{") ?? {}) : {});
 }

@@ -1,6 +1,7 @@
 /**
- * Moves of a machine from one region to another, as readers see them. The two regions share no transaction, so for a while both have a row
- * of the machine. Each region keeps a note of the move beside its row, and changes both at once:
+ * Decides in which region a machine is listed while it moves between regions. The two regions share no transaction, so
+ * for a while both have a row for the machine. Each region keeps a note about the move beside its row, and changes the
+ * two atomically:
  *
  *   step     source                            destination
  *   leave    row, note `leaving`               –
@@ -8,8 +9,9 @@
  *   depart   no row, note `gone` with a copy   row, note `here`, open
  *   close    no row, note `gone` with a copy   row, note `here`
  *
- * A note speaks for one life of one row, not for its id. Among the notes of a life, the highest number says which region counts. So a
- * reader finds the machine exactly once, even if it combines an old answer of one region with a new answer of another.
+ * A note applies to one "life" of a machine, from its creation to its deletion, and not to a later machine that reuses
+ * the id. Among the notes of one life, the highest number says which region's row counts. A reader therefore finds the
+ * machine exactly once, even if it combines an old response from one region with a new response from another.
  */
 import type { DownWorkers, MachineRow, RegionMachines } from "./judge.js";
 
@@ -19,21 +21,29 @@ export interface MoveNote {
   readonly state: "leaving" | "gone" | "here";
   /** The destination, or for `here` the source. */
   readonly region: string;
-  /** The machine's row at the destination, for readers that have no answer of that region yet, and in case it loses the row. */
+  /**
+   * A copy of the machine's row at the destination. It serves readers that have no response from that region yet, and
+   * restores the row if the destination loses it.
+   */
   readonly row?: MachineRow;
   /** When the first move of this life began, by the clock of `origin`. Notes of earlier releases lack it, and match every life. */
   readonly life?: number;
   /** The region in which the life began. Only there has its row ever been without a note. */
   readonly origin?: string;
-  /** Another region may still have an old row, so this note must not expire. */
+  /** The move is unfinished: another region may still have an old row, so this note must not expire. */
   readonly open?: true;
-  /** When the row returned from the copy, after its region had lost it. It lacks all changes since its move. */
+  /**
+   * When the row was restored from the copy, after its region had lost it. The row lacks all changes since its move.
+   */
   readonly copied?: number;
-  /** Only in answers: the index has had time to list the destination. If it does not, the app has ended there. */
+  /**
+   * Set only in responses, once the index has had time to list the destination. If the index still does not list it,
+   * the app no longer runs there.
+   */
   readonly late?: true;
 }
 
-/** By the machine's `id`. */
+/** Move notes by machine id. */
 export type Moves = Readonly<Record<string, MoveNote>>;
 
 export interface LocatedMachine {
@@ -48,7 +58,7 @@ export interface Noted {
   readonly note: MoveNote;
 }
 
-/** Every machine of these regions once, in their order. */
+/** Lists every machine exactly once, with the region in which it counts. The regions' order is kept. */
 export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMachine[] {
   const notes = notesById(regions);
   const places = regions.flatMap(({ region, instances, hosts }) =>
@@ -66,7 +76,10 @@ export function placesOf(regions: readonly RegionMachines[]): readonly LocatedMa
   return copies.length === 0 ? places : [...places, ...copies];
 }
 
-/** For a reader that hears nothing of the index, and so cannot take a region's absence for the end of a machine. */
+/**
+ * Removes `late` from all notes, so that their copies stay listed. A reader that cannot reach the index needs this,
+ * because it cannot conclude from a missing region that the machine is gone.
+ */
 export function withTrustedCopies<T extends Pick<RegionMachines, "moves">>(part: T): T {
   if (part.moves === undefined) return part;
   const notes = Object.entries(part.moves).map(([id, told]) => {
@@ -76,7 +89,7 @@ export function withTrustedCopies<T extends Pick<RegionMachines, "moves">>(part:
   return { ...part, moves: Object.fromEntries(notes) };
 }
 
-/** The latest first. */
+/** Groups all regions' notes by machine id, with the latest note first. */
 function notesById(regions: readonly RegionMachines[]): ReadonlyMap<string, readonly Noted[]> {
   const notes = new Map<string, Noted[]>();
   for (const { region, moves = {} } of regions)
@@ -85,7 +98,7 @@ function notesById(regions: readonly RegionMachines[]): ReadonlyMap<string, read
   return notes;
 }
 
-/** Whether a region's row is the machine, given all notes about its id. */
+/** Whether this region's row is the one to list, given all notes about the machine's id. */
 function counts(
   region: string,
   id: string,
@@ -96,7 +109,8 @@ function counts(
   const own = notes.find((it) => it.region === region);
   const latest = notes.find((it) => (own === undefined ? originOf(it) === region : isSameLife(own.note, it.note)));
   if (latest === undefined || homeOf(latest) === region) return true;
-  // A region that has not heard of a cancel lets its app create the row again. So an open move whose own row is deleted hides no arrival.
+  // A region that has not learnt of a cancellation lets the app create the row again. An open move whose own row has
+  // been deleted must therefore not hide the machine's arrival in another region.
   const isDeleted = (it: Noted): boolean =>
     isOpenHere(it) &&
     !hasRow(
@@ -108,6 +122,7 @@ function counts(
   );
 }
 
+/** Whether the machine has arrived in the note's region, and the move has not been closed yet. */
 export function isOpenHere({ note }: Noted): boolean {
   return note.state === "here" && note.open === true;
 }
@@ -116,7 +131,7 @@ function hasRow(part: RegionMachines | undefined, id: string): boolean {
   return part?.instances.some((row) => String(row["id"]) === id) === true;
 }
 
-/** Whether the copy in a note is all that the reader knows of the machine's new home. */
+/** Whether to list the copy in a note, because it is all that the reader knows of the machine in its new region. */
 function standsIn(noted: Noted, id: string, notes: readonly Noted[], regions: readonly RegionMachines[]): boolean {
   const { note } = noted;
   if (note.state !== "gone" || notes.find((it) => isSameLife(note, it.note)) !== noted) return false;
@@ -130,7 +145,7 @@ export function isSameLife(a: MoveNote, b: MoveNote): boolean {
   return a.life === undefined || b.life === undefined || a.life === b.life;
 }
 
-/** A note of an earlier release tells it only for a first move. */
+/** The region in which the machine's life began. A note of an earlier release reveals it only for a first move. */
 export function originOf({ region, note }: Noted): string | undefined {
   if (note.life !== undefined || note.number > 1) return note.origin;
   return note.state === "here" ? note.region : region;
@@ -141,12 +156,12 @@ export function homeOf({ region, note }: Noted): string {
   return note.state === "gone" ? note.region : region;
 }
 
-/** Of one move, the destination's note comes after the source's. */
+/** Orders the notes of one move: the destination's note is later than the source's. */
 const RANKS: Readonly<Record<MoveNote["state"], number>> = { leaving: 0, gone: 1, here: 2 };
 
 /**
- * Two moves may get one number if the first was noted by an agent that died before it could tell another one. Then the regions' names
- * decide, so that all readers choose alike.
+ * Sorts notes with the latest first. Two moves can get the same number if the agent that recorded the first move died
+ * before replicating it. The regions' names then break the tie, so that all readers agree.
  */
 export function latestFirst(a: Noted, b: Noted): number {
   return b.note.number - a.note.number || RANKS[b.note.state] - RANKS[a.note.state] || (a.region < b.region ? -1 : 1);

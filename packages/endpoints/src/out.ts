@@ -1,10 +1,14 @@
-/** Why a machine gets no traffic although its row says that it is started, and why a registrar has stopped one. */
+/**
+ * Defines the reasons why a machine gets no traffic although its row says that it is started, such as a drained worker.
+ * A region sends these facts with an app's rows, in the field `out` (for "out of service"), together with the output of
+ * failed health checks. `reasonOf` finds the reason that applies to one machine.
+ */
 import { hasFailingTag, type MachineRow } from "./labels.js";
 
-/** Facts about a worker. Its machines are in no list, not even as the last resort. */
+/** A reason that keeps all of a worker's machines out of endpoint lists, even if the app has no other machines. */
 export type Exclusion = "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed";
 
-/** Why nobody can confirm the rows of a worker that runs. */
+/** Why an agent cannot be sure that it has a running worker's current rows. */
 export type Unconfirmed = "late" | "returning" | "flapping";
 
 export const UNCONFIRMED_TEXTS: Readonly<Record<Unconfirmed, string>> = {
@@ -13,16 +17,24 @@ export const UNCONFIRMED_TEXTS: Readonly<Record<Unconfirmed, string>> = {
   flapping: "its connection keeps dropping",
 };
 
-/** What a region says about the machines of one answer. Missing while all is well, and from agents of an earlier release. */
+/**
+ * What a region reports about the machines in one response. Omitted if there is nothing to report, and by agents of an
+ * earlier release.
+ */
 export interface Out {
   /** The whole region is drained. */
   readonly drained?: true;
   readonly workers?: Readonly<Record<string, Exclusion>>;
-  /** Registrars that have fallen silent, as the beginnings of their rows' ids: `WORKER/SOURCE/`, or `k8s/CLUSTER/[NAMESPACE/]` for rows without a worker. */
+  /**
+   * Registrars whose leases have expired, given as the prefixes of their rows' ids: `WORKER/SOURCE/`, or
+   * `k8s/CLUSTER/[NAMESPACE/]` for rows without a worker.
+   */
   readonly registrars?: readonly string[];
-  /** By worker, the ids of machines that came from a former host of that name. They are in no list. */
+  /** For each worker, the ids of machines that came from a former host with that name. They are never listed. */
   readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
-  /** Silent workers that have been gone for over an hour. Their machines no longer count for the size of the region. */
+  /**
+   * Workers that have been unreachable for over an hour. Their machines no longer count towards the region's capacity.
+   */
   readonly departed?: readonly string[];
   /** Running workers whose machines get traffic only if the region has no other that the caller accepts, each with its `Unconfirmed` cause. */
   readonly unconfirmed?: Readonly<Record<string, string>>;
@@ -39,7 +51,7 @@ export type Reason =
   | "registrar-down"
   | "unconfirmed";
 
-/** Why a machine that is meant to serve does not pass. */
+/** Why a machine that is meant to serve is unhealthy. */
 export type Cause = Reason | "failed-check" | "invalid-address";
 
 export const REASON_TEXTS: Readonly<Record<Reason, string>> = {
@@ -63,7 +75,10 @@ export interface MachineOnWorker {
   readonly isWorkerDown: boolean;
 }
 
-/** Undefined for a machine that its worker and its registrar vouch for. */
+/**
+ * Returns the first reason that applies, or undefined if nothing is wrong with the machine's worker, registrar or
+ * region.
+ */
 export function reasonOf({ id, worker, isWorkerDown }: MachineOnWorker, out: Out | undefined): Reason | undefined {
   if (worker !== undefined && out?.workers !== undefined && Object.hasOwn(out.workers, worker))
     return out.workers[worker];
@@ -80,18 +95,27 @@ function isLeaseOf(worker: string | undefined, prefix: string): boolean {
   return prefix.startsWith(`${worker}/`) && prefix.indexOf("/", worker.length + 1) === prefix.length - 1;
 }
 
-/** Silence is no proof that a machine has ended, so such a machine is still better than an empty list. */
+/**
+ * Whether a machine with this reason may be used when the app has no healthy machine. A machine whose worker or
+ * registrar is unreachable may still be running, so it is better than an empty list.
+ */
 export function isLastResort(reason: Reason | undefined): boolean {
   return reason === "worker-down" || reason === "registrar-down";
 }
 
-/** The output of the check for which a registrar has stopped this machine. Only some have an output, but every such row has the tag. */
+/**
+ * The output of the failed check for which a registrar has stopped this machine. A region reports only a limited number
+ * of outputs, but every such row has the failing tag.
+ */
 export function failedCheck(id: string, out: Out | undefined, row: MachineRow): string | undefined {
   if (out?.checks !== undefined && Object.hasOwn(out.checks, id)) return out.checks[id];
   return hasFailingTag(row) ? "it does not pass its checks" : undefined;
 }
 
-/** Whether a stopped machine is meant to serve. `check` is from `failedCheck`. */
+/**
+ * Whether a stopped machine is failing a check, rather than stopped on purpose or in maintenance. `check` comes from
+ * `failedCheck`.
+ */
 export function isFailing(check: string | undefined): boolean {
   return check !== undefined && !check.startsWith("maintenance");
 }

@@ -1,22 +1,23 @@
 /**
- * Decides what a cluster records about workers or regions that go down and return. It compares the records with the present, and remembers
- * nothing else, so any agent can take the work over.
+ * Decides which outage records a cluster writes when workers or regions go down and return. These records appear in the
+ * fleet's timeline. `outageWrites` compares the stored records with what is down now, and keeps no other state, so any
+ * agent can take over the work.
  */
 
 export interface Outage {
   readonly key: string;
-  /** All that went down together. */
+  /** The workers or regions that went down together. */
   readonly names: readonly string[];
-  /** Those that have not returned. */
+  /** The names that have not returned yet. */
   readonly away: readonly string[];
-  /** They said goodbye. */
+  /** They stopped cleanly, rather than becoming unreachable. */
   readonly isStopped: boolean;
   /** How often they went down. */
   readonly times: number;
   readonly firstMs: number;
   /** When they last went down. */
   readonly downMs: number;
-  /** The latest return since, or `downMs`. */
+  /** When one of them last returned, or `downMs` if none has returned since then. */
   readonly lastMs: number;
 }
 
@@ -26,23 +27,26 @@ export interface Down {
   readonly isStopped: boolean;
 }
 
-/** A name may be neither down nor up: an agent that has just started has not heard of everybody. */
+/**
+ * What is down and up right now. A name may be neither, because an agent that has just started has not heard from
+ * everybody.
+ */
 export interface Sight {
   readonly down: readonly Down[];
   readonly isUp: (name: string) => boolean;
 }
 
 export const OUTAGE_LIMITS = {
-  /** Of each kind. The one that changed longest ago is dropped. */
+  /** The number of records kept for each kind of outage. The least recently changed record is dropped first. */
   kept: 500,
-  /** More than so many at once share a record. */
+  /** Up to this many names that go down at once get separate records. A larger group shares a record. */
   apart: 3,
   namesPerRecord: 200,
-  /** In one transaction, of new records and of changed ones each. The rest waits for the next. */
+  /** One transaction adds at most this many records, and changes at most this many. The rest wait for the next. */
   recordsAtOnce: 5,
-  /** Those that go down again within this time of their return continue their record. */
+  /** If the same names go down again within this time of their return, their record is reused. */
   flapMs: 600_000,
-  /** So many transactions may follow each other at once. Then there is one for each `writeEveryMs`, and it holds more. */
+  /** The largest burst of transactions. After a burst, changes are batched into one transaction per `writeEveryMs`. */
   writesAtOnce: 20,
   writeEveryMs: 30_000,
 } as const;
@@ -60,7 +64,8 @@ export function outageWrites(
 ): OutageWrites {
   const { kept, recordsAtOnce } = OUTAGE_LIMITS;
   const oldestFirst = records.toSorted((a, b) => a.lastMs - b.lastMs);
-  // The record of an earlier absence may have been dropped. Writing it again would drop the next, without end.
+  // Ignore outages that predate the oldest record, because their own records may have been dropped. Writing one again
+  // would drop the next record, and so on for ever.
   const horizonMs = records.length < kept ? -Infinity : (oldestFirst[0]?.lastMs ?? 0);
   const recorded = new Set(records.flatMap(({ away }) => away));
   const fresh = new Map(
@@ -78,12 +83,16 @@ export function outageWrites(
   return { written: [...changed, ...begun], dropped: dropped.map(({ key }) => key) };
 }
 
+/** Returns the updated record if any of its names is up again. */
 function returned(record: Outage, isUp: Sight["isUp"], nowMs: number): Outage | undefined {
   const away = record.away.filter((name) => !isUp(name));
   return away.length === record.away.length ? undefined : { ...record, away, lastMs: Math.max(nowMs, record.lastMs) };
 }
 
-/** Takes the record's names out of `fresh`. One host that fails after a mass outage is no flap of all. */
+/**
+ * Reopens a record if all of its names have gone down again soon, and removes them from `fresh`. A single host that
+ * fails after a mass outage does not reopen the whole group's record.
+ */
 function flapped(record: Outage, fresh: Map<string, Down>): Outage | undefined {
   const { names, away, times, lastMs } = record;
   if (away.length > 0 || !names.every((name) => fresh.has(name))) return undefined;
@@ -113,9 +122,9 @@ function begin(group: readonly Down[], key: string): Outage {
   return { key, names, away: names, isStopped, times: 1, firstMs: downMs, downMs, lastMs: downMs };
 }
 
-/** Lets a few transactions through at once, and then slows them down. */
+/** Rate-limits the transactions that write outage records, while allowing a burst. */
 export class OutagePace {
-  /** When all of the allowance is back. */
+  /** When a full burst will be allowed again. */
   #restedMs = -Infinity;
 
   allows(nowMs: number): boolean {

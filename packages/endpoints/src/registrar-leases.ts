@@ -1,16 +1,21 @@
 /**
- * The leases of one worker's registrars. A registrar renews its lease at its own agent, in memory. The region hears only of changes, so a
- * healthy registrar costs no write. A lapse that the disk does not take is told to the other agents, who keep it in memory.
+ * Tracks the leases of one worker's registrars, the processes that write and health-check its machine rows. A registrar
+ * keeps renewing its lease in its own agent's memory, and its machines become unhealthy if the lease expires
+ * ("lapses"). Only changes are written to the database, so a healthy registrar causes no writes. If the disk rejects
+ * the write of an expiry, the agent tells the other agents directly, and they keep the expiry in memory.
  *
- * A user's scheduler holds its lease in the same way, under a name of its own.
+ * A user's scheduler holds a lease in the same way, under its own name.
  */
 import { isSchedulerLease, WORKER_SOURCES } from "./scheduler-leases.js";
 
 export interface RegistrarReport {
-  /** By the row's id, why a machine is stopped. */
+  /** Why each failing machine was stopped, by row id. */
   readonly failing: Readonly<Record<string, string>>;
   readonly problems: readonly string[];
-  /** In Unix ms, when an agent found the registrar of a cluster silent. Agents of 0.2.0 ignore it, and so keep the pods too. */
+  /**
+   * When an agent found that a Kubernetes registrar had stopped renewing, in Unix ms. Agents of 0.2.0 ignore this
+   * field, so they also keep listing the pods.
+   */
   readonly silentSinceMs?: number;
 }
 
@@ -18,22 +23,27 @@ export function reportIn(text: string): RegistrarReport {
   return { failing: {}, problems: [], ...(JSON.parse(text || "{}") as Partial<RegistrarReport>) };
 }
 
-/** What the region knows of a registrar. */
+/** A registrar's lease, as it is replicated within the region. */
 export interface RegistrarState {
   readonly source: string;
   readonly isLapsed: boolean;
-  /** Tells apart the starts of the worker's operating system; empty where that has no such id. */
+  /** The boot id of the worker's operating system, or empty if the system has none. */
   readonly boot: string;
   /** A `RegistrarReport` as JSON. */
   readonly report: string;
 }
 
-/** Leases count the agent's ticks, and not time: an agent that stood still has not read the renewals that wait for it. */
+/**
+ * The length of a lease. It counts the agent's one-second ticks rather than clock time, so that an agent that was
+ * paused does not expire a lease whose renewals it has not read yet.
+ */
 export const LEASE_TICKS = 10;
 
 /** Stands for the leases of all of a worker's schedulers, which share one bit. No lease has this name. */
 const SCHEDULERS = "*";
-/** What the bits that agents tell each other stand for. Agents of 0.4.0 ignore the last one. */
+/**
+ * The source for each bit of the mask in which agents report unwritten expiries. Agents of 0.4.0 ignore the last bit.
+ */
 const TOLD = [...WORKER_SOURCES, SCHEDULERS];
 
 /** Whether a source is among the lapses that `UnwrittenLapses` has returned for its worker. */
@@ -41,15 +51,22 @@ export function isAmongLapses(source: string, unwritten: readonly string[]): boo
   return unwritten.includes(isSchedulerLease(source) ? SCHEDULERS : source);
 }
 
-/** Lapses with one cause are heard within this time, so the first of them hides nothing. */
+/**
+ * How long a reported expiry waits before it counts. Expiries with a common cause all arrive within this time, so the
+ * first report of a region-wide failure hides no machines.
+ */
 export const GATHER_TICKS = 3;
 
 export class RegistrarLeases {
   readonly #boot: string;
   readonly #leases = new Map<string, { readonly report: string; readonly tick: number }>();
-  /** The region may have dropped these leases with the worker's rows. The agent writes such rows again, so their leases must return too. */
+  /**
+   * The scheduler leases found at startup. An automatic removal may delete them with the worker's rows. The agent
+   * rewrites such rows, so it must rewrite their leases too.
+   */
   readonly #inherited: Set<string>;
   #tick = 0;
+  /** The last tick at which the disk was rejecting writes. */
   #refusedTick = -Infinity;
 
   /** `stored` are the leases that the agent finds on its disk at its start. */
@@ -63,13 +80,16 @@ export class RegistrarLeases {
     return this.#sources(stored).filter(isSchedulerLease);
   }
 
-  /** Call it every second. */
+  /** Advances the leases' time. Call it every second. */
   tick(refusesWrites = false): void {
     this.#tick++;
     if (refusesWrites) this.#refusedTick = this.#tick;
   }
 
-  /** A registrar stops vouching while its writes are refused. Once the disk is back, it gets a lease's time before a lapse is written. */
+  /**
+   * A registrar stops renewing while its writes are rejected. Once the disk works again, it gets one lease period to
+   * renew before an expiry is written.
+   */
   get mayWriteLapses(): boolean {
     return this.#tick - this.#refusedTick > LEASE_TICKS;
   }
@@ -83,12 +103,15 @@ export class RegistrarLeases {
     this.#inherited.delete(source);
   }
 
-  /** The states to write, so that the region knows the truth. */
+  /** Returns the lease states that differ from `stored` and should be written now. */
   due(stored: readonly RegistrarState[]): RegistrarState[] {
     return this.#news(stored).filter(({ isLapsed }) => !isLapsed || this.mayWriteLapses);
   }
 
-  /** The lapses that the region lacks, as bits. They are partial while a registrar has time to find its restarted agent. */
+  /**
+   * Returns the expiries that are not stored yet, as a bit mask. The mask is partial while a registrar still has time
+   * to reconnect to its restarted agent.
+   */
   unwritten(stored: readonly RegistrarState[]): { readonly leases: number; readonly isPartial: boolean } {
     const lapsed = this.#news(stored).flatMap(({ source, isLapsed }) => (isLapsed ? source : []));
     if (this.#tellsOfSchedulers(stored, lapsed)) lapsed.push(SCHEDULERS);
@@ -100,8 +123,9 @@ export class RegistrarLeases {
   }
 
   /**
-   * Only when no scheduler is left, so that a dead one never takes traffic from a running one. And only around a failure of the disk,
-   * since a scheduler that dies on most hosts at once would otherwise keep the lapses of registrars from counting.
+   * Whether to set the schedulers' shared bit. All their leases must have expired, so that a dead scheduler never takes
+   * traffic from a running one. The disk must also have failed recently. Otherwise, a scheduler that dies on most hosts
+   * at once would make `UnwrittenLapses` ignore the registrars' expiries too.
    */
   #tellsOfSchedulers(stored: readonly RegistrarState[], lapsed: readonly string[]): boolean {
     if (this.#tick - this.#refusedTick > 2 * LEASE_TICKS) return false;
@@ -123,25 +147,27 @@ export class RegistrarLeases {
 
   #stateOf(source: string, stored: RegistrarState | undefined): RegistrarState {
     const lease = this.#leases.get(source);
-    // A registrar outlives a restart of its agent, and gets the time to find it again. It does not outlive a reboot.
-    const isLapsed =
-      this.#tick - (lease?.tick ?? 0) > LEASE_TICKS ||
-      (lease === undefined && (stored?.isLapsed !== false || stored.boot !== this.#boot));
+    const isOverdue = this.#tick - (lease?.tick ?? 0) > LEASE_TICKS;
+    // A stored lease survives a restart of the agent, so that the registrar has time to reconnect, but not a reboot.
+    const isCarriedOver = stored?.isLapsed === false && stored.boot === this.#boot;
+    const isLapsed = isOverdue || (lease === undefined && !isCarriedOver);
     const boot = isLapsed && stored !== undefined ? stored.boot : this.#boot;
     return { source, isLapsed, boot, report: lease?.report ?? stored?.report ?? "" };
   }
 }
 
-/** Decides which of the lapses that hosts could not write count here. */
+/** Receives the expiries that hosts could not write to their disks, and decides which of them this agent applies. */
 export class UnwrittenLapses {
   /** By node, the tick from which its report counts. */
   #countsFrom = new Map<string, number>();
   #tick = 0;
 
   /**
-   * Call it every second, with the bits of each node that reports a lapse, and the running nodes that could. Returns the lapsed sources
-   * by node. If most report one, healthy machines would leave with the failed ones all over the region, so none counts. Their disks do
-   * not return in the same second, so each then gets a lease's time.
+   * Returns the expired sources of each node. Call it every second, with the bit mask of each node that reports an
+   * expiry, and the running nodes that could report one.
+   *
+   * If most nodes report an expiry, none counts, because the whole region would lose its healthy machines along with
+   * the failed ones. Their disks will not recover in the same second, so each node then gets another lease period.
    */
   tick(reports: ReadonlyMap<string, number>, running: ReadonlySet<string>): Map<string, string[]> {
     const tick = ++this.#tick;

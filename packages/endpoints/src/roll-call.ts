@@ -1,36 +1,43 @@
 /**
- * Tells an agent that hears less than half of its region whether the others have ended, or only gossip is cut. Every such agent asks all
- * routers again and again, and each router answers with the agents of that region which have asked it lately.
+ * Lets an agent that can reach less than half of its region find out whether the other hosts are down, or only gossip
+ * is blocked. Every agent in this situation polls all routers. Each router responds with a "roll", the list of that
+ * region's agents that have polled it recently. A host that is on no roll is probably down, so `WorkerHealth` hides its
+ * machines.
  */
 
 export const ROLL_CALL = {
-  /** The pause between an agent's questions while most hosts of its region are silent. */
+  /** The pause between an agent's requests while most hosts of its region are unreachable. */
   askEveryMs: 2000,
-  /** A router names the agents that have asked within this time. */
+  /** A roll lists the agents that have sent a request within this time. */
   heardMs: 10_000,
-  /** An answer counts for this long. */
+  /** How long a router's response stays valid. */
   validMs: 6000,
-  /** A router gives no roll for a region with more callers, and a larger minority asks for none. Its agents then keep their doubt. */
+  /**
+   * A router provides no roll if more agents of a region poll it, and a larger minority requests none. The unreachable
+   * hosts then stay in the state `doubted`.
+   */
   agentsMax: 64,
 } as const;
 
 export interface Roll {
   readonly nodes: readonly string[];
-  /** The router has run, and has answered this agent, for long enough to have heard every agent that asks. */
+  /**
+   * The router has been running, and responding to this agent, for long enough to have heard from every polling agent.
+   */
   readonly isWhole: boolean;
 }
 
-/** At a router. */
+/** The router's side, which remembers the agents that have polled it. */
 export class RollCall {
   readonly #beganMs: number;
-  /** By region and node, when it last asked, the longest ago first. */
+  /** The time of each node's last request, by region, with the oldest first. */
   readonly #askedMs = new Map<string, Map<string, number>>();
 
   constructor(nowMs: number) {
     this.#beganMs = nowMs;
   }
 
-  /** Notes the caller, whose certificate names its region and node. */
+  /** Notes a request, and returns the region's roll. `region` and `node` come from the caller's certificate. */
   answer(region: string, node: string, nowMs: number): Roll | undefined {
     const asked = this.#askedMs.get(region) ?? new Map<string, number>();
     asked.delete(node);
@@ -44,7 +51,7 @@ export class RollCall {
   }
 }
 
-/** At a worker: the latest answers of all routers. */
+/** The worker's side, which keeps the latest roll from each router. */
 export class Rolls {
   readonly #byRouter = new Map<string, { readonly roll: Roll; readonly atMs: number; readonly sinceMs: number }>();
 
@@ -52,12 +59,12 @@ export class Rolls {
     if (roll === undefined) return void this.#byRouter.delete(router);
     const last = this.#byRouter.get(router);
     const sinceMs = last !== undefined && atMs - last.atMs <= ROLL_CALL.validMs ? last.sinceMs : atMs;
-    // The other agents may have missed this router for as long as this one has, and need time to ask it again.
+    // If this agent could not reach the router, the others may not have either, and they need time to poll it again.
     const isWhole = roll.isWhole && atMs - sinceMs >= ROLL_CALL.heardMs;
     this.#byRouter.set(router, { roll: { ...roll, isWhole }, atMs, sinceMs });
   }
 
-  /** The nodes that any router hears. Undefined if none has answered lately. */
+  /** Combines the rolls of all routers. Returns undefined if no router has responded recently. */
   at(nowMs: number): Roll | undefined {
     for (const [router, { atMs }] of this.#byRouter)
       if (nowMs - atMs > ROLL_CALL.validMs) this.#byRouter.delete(router);

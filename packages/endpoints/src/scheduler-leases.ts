@@ -1,10 +1,19 @@
-/** The names under which users' own schedulers hold leases. `RegistrarLeases` keeps these leases together with the registrars'. */
+/**
+ * Validates the names under which users' own schedulers hold leases. A lease is a sign of life that the scheduler keeps
+ * renewing, and covers the machines whose ids begin with `WORKER/NAME/`. `RegistrarLeases` tracks these leases together
+ * with those of Patina's registrars, so their names must not collide.
+ */
 
-/** The sources of a worker's own registrars. Their order gives the bits that agents tell each other, so it must stay. */
+/**
+ * The lease names of a worker's own registrars. Do not reorder them: each position is a bit in messages between agents.
+ */
 export const WORKER_SOURCES: readonly string[] = ["docker", "file", "consul"];
 
 export const LEASE_NAME_CHARS_MAX = 63;
-/** For each worker. Every agent of the region stores them, and compares the ids of that worker's machines with the expired ones. */
+/**
+ * The limit per worker. Every agent of the region stores the leases, and compares the ids of that worker's machines
+ * with the expired ones.
+ */
 export const SCHEDULER_LEASES_MAX = 16;
 
 const NAME = new RegExp(`^[a-z0-9-]{1,${LEASE_NAME_CHARS_MAX}}$`);
@@ -15,7 +24,7 @@ export function isSchedulerLease(source: string): boolean {
   return NAME.test(source) && source !== KUBERNETES && !WORKER_SOURCES.includes(source);
 }
 
-/** The ids of pods begin with `k8s/CLUSTER/`, and so would the ids that a lease of such a worker covers. */
+/** Whether a lease of this worker would cover ids that begin with `k8s/`, as the ids of Kubernetes pods do. */
 export function couldCoverPods(worker: string): boolean {
   return `${worker}/`.startsWith(`${KUBERNETES}/`);
 }

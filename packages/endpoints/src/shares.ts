@@ -1,8 +1,10 @@
 /**
- * Gives each region its share of one caller's traffic.
+ * Splits one client's traffic for an app between regions. Normally the nearest region gets all of it, but traffic can
+ * spill over to further regions if that region is lost or mostly unhealthy.
  *
- * Regions get seats, and a region's passing machines divide its part of the seats by weight. The first region has a seat for each passing
- * machine. Further regions get seats only until the total reaches half of the machines that the caller would normally have.
+ * Each region gets a number of capacity slots (`seats`), and its share is its fraction of all slots. Its healthy
+ * machines divide that share by weight. The first region gets one slot per healthy machine. Further regions get slots
+ * only until the total reaches half the number of machines that the client would normally have.
  */
 import type { Contact, ListedMachine } from "./judge.js";
 import { isFailing, isLastResort, type Out } from "./out.js";
@@ -11,16 +13,22 @@ import { isFailing, isLastResort, type Out } from "./out.js";
 export interface SteeredRegion {
   readonly region: string;
   readonly contact?: Contact | undefined;
-  /** Most of its agents are silent. It spills whatever `endpoints.spill` says, or its last hosts would get the traffic of all. */
+  /**
+   * Most of the region's agents are unreachable. It spills over regardless of `endpoints.spill`, because its remaining
+   * hosts would otherwise get the whole region's traffic.
+   */
   readonly isMinority?: boolean;
-  /** Its machines are as last known. */
+  /** Only the region's last known machines are available. */
   readonly isUnheard: boolean;
-  /** The index says that it serves, but its machines are not known any more. */
+  /** The index says that the region serves the app, but its machines are no longer known. */
   readonly isUncounted: boolean;
-  /** Regions that rank before it, although it is nearer. */
+  /** The regions that rank before this one although they are farther away. */
   readonly nearerThan: readonly string[];
   readonly out?: Out | undefined;
-  /** Those that the caller asks for. They must have been judged before tags select them: otherwise a silent former primary would be the last resort of its tag. */
+  /**
+   * The machines that the client selects. Their health must be evaluated before they are filtered by tag. Otherwise, a
+   * request for the tag `primary` could fail open to an unreachable former primary.
+   */
   readonly machines: readonly ListedMachine[];
 }
 
@@ -50,7 +58,10 @@ export const SHARE_TEXTS: Readonly<Record<ShareReason, string>> = {
 export interface RegionShare {
   readonly region: string;
   readonly passing: number;
-  /** The addresses of the machines that are meant to serve: they pass, fail a check, or are silent. */
+  /**
+   * The number of distinct addresses among the machines that are meant to serve: healthy, failing a check, or
+   * unreachable.
+   */
   readonly counted: number;
   readonly seats: number;
   /** From 0 to 1. */
@@ -60,7 +71,7 @@ export interface RegionShare {
 
 interface Tally extends SteeredRegion {
   readonly used: number;
-  /** With the demoted machines, which keep their seats. */
+  /** Includes the demoted machines of unconfirmed workers, which keep their capacity slots. */
   readonly passing: number;
   readonly demoted: number;
   readonly counted: number;
@@ -87,7 +98,7 @@ function tallyOf(region: SteeredRegion): Tally {
       reason === "region-lost" ||
       reason === "unconfirmed" ||
       (isLastResort(reason) && !departed.has(worker)));
-  // A demoted machine leaves its seat to its own region, so that a guess about one worker sends no traffic elsewhere.
+  // A demoted machine's slot stays with its region, so that uncertainty about one worker sends no traffic elsewhere.
   const hasUsed = region.machines.some(({ isUsed }) => isUsed);
   const used = region.machines.filter(({ isUsed, reason }) => isUsed || (hasUsed && reason === "unconfirmed"));
   const passing = addressesIn(used.filter(({ reason }) => reason === undefined || reason === "unconfirmed"));
@@ -96,7 +107,10 @@ function tallyOf(region: SteeredRegion): Tally {
   return { used: used.length, passing, demoted, counted: addressesIn(region.machines.filter(isCounted)), ...region };
 }
 
-/** A service that registers under a new id after each crash leaves failing rows with the address of a passing one. No capacity is lost by that. */
+/**
+ * Counts distinct addresses. A service that registers under a new id after each crash leaves failing rows with the
+ * address of a healthy row, and these must not count as lost capacity.
+ */
 function addressesIn(machines: readonly ListedMachine[]): number {
   const portsByHost = new Map<string, Set<number | undefined>>();
   for (const { host, port } of machines) portsByHost.set(host, (portsByHost.get(host) ?? new Set()).add(port));
@@ -110,10 +124,13 @@ function seat(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<Regio
     return new Map(last === undefined ? [] : [[last, { seats: last.used, reason: "last-resort" }]]);
   }
   const firstAt = tallies.indexOf(first);
+  // The client's normal capacity comes from the regions that it would use if all were healthy.
   const usual = tallies.filter((it, at) => at <= firstAt || it.nearerThan.includes(first.region));
   const largest = (among: readonly Tally[]): number => Math.max(0, ...among.map(({ counted }) => counted));
   const lost = usual.filter(({ contact }) => contact !== undefined);
-  // Spreading a small region's traffic too widely costs latency. Sending a large one's to a tiny neighbour takes that down.
+  // A lost region of unknown size is assumed to be as large as the app's largest region. Spreading a small region's
+  // traffic too widely only costs latency, but sending a large region's traffic to a tiny neighbour takes that
+  // neighbour down.
   const lostSize = largest(lost.some(({ isUncounted }) => isUncounted) ? tallies : lost);
   const size = Math.max(lostSize, largest(usual.filter(({ isMinority }) => spills || isMinority === true)));
   const reason = size === lostSize ? "for-lost" : "spill";
@@ -122,9 +139,10 @@ function seat(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<Regio
   ]);
   let total = first.passing;
   for (const tally of further) {
-    // Without routers all far regions are unheard. A tiny first one must not get all of a lost region's traffic for that.
+    // Skip regions without current data, unless the first region has none either. That is true of all remote regions
+    // while the routers are down, and a tiny first region must not then get all of a lost region's traffic.
     if (tally.isUnheard && !first.isUnheard) continue;
-    // A region that is sick itself fills less, so equally sick regions send each other nothing.
+    // A region that is degraded itself takes less, so equally degraded regions send each other no traffic.
     const seats = Math.min(tally.passing, Math.floor((size * tally.passing) / tally.counted / 2) - total);
     if (seats <= 0) continue;
     seated.set(tally, { seats, reason });

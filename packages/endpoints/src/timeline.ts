@@ -1,4 +1,8 @@
-/** What has changed in a fleet: operations, outages and apps in one list. Each kind has its own limit, so no kind hides another. */
+/**
+ * Defines the fleet's timeline, which lists operations, outages and changes of apps in order of time, and merges the
+ * timelines of several clusters. Each kind of entry has its own limit, so that a flood of app changes cannot hide an
+ * outage.
+ */
 
 export const TIMELINE_KINDS = ["operation", "region", "worker", "app"] as const;
 
@@ -18,6 +22,7 @@ export interface TimelineEntry {
   readonly reason?: string | undefined;
 }
 
+/** A cluster whose entries are missing or incomplete, and why. */
 interface Lack {
   readonly cluster: string;
   readonly reason: string;
@@ -25,7 +30,7 @@ interface Lack {
 
 export interface Timeline {
   readonly entries: readonly TimelineEntry[];
-  /** At least so many earlier entries of each kind are left out. */
+  /** For each kind, a lower bound on the number of earlier entries that were left out. */
   readonly more: Readonly<Partial<Record<TimelineKind, number>>>;
   readonly missing: readonly Lack[];
   readonly gaps: readonly Lack[];
@@ -35,7 +40,11 @@ export interface Timeline {
 export function mergeTimelines(parts: readonly Partial<Timeline>[], limit: number): Timeline {
   const all = parts.flatMap(({ entries = [] }) => entries).sort((a, b) => (a.at > b.at ? -1 : Number(a.at < b.at)));
   const counts = new Map<TimelineKind, number>();
-  const entries = all.filter(({ kind }) => (counts.set(kind, (counts.get(kind) ?? 0) + 1).get(kind) ?? 0) <= limit);
+  const entries = all.filter(({ kind }) => {
+    const count = (counts.get(kind) ?? 0) + 1;
+    counts.set(kind, count);
+    return count <= limit;
+  });
   const more = TIMELINE_KINDS.map((kind) => {
     const cut = Math.max(0, (counts.get(kind) ?? 0) - limit);
     return [kind, parts.reduce((sum, part) => sum + (part.more?.[kind] ?? 0), cut)] as const;

@@ -1,4 +1,11 @@
-/** Follows the states of a region's hosts at one agent, and tells which workers are down. `host-states.ts` has the states. */
+/**
+ * Tracks the state of every host in a region from one agent's point of view, and reports which workers are down.
+ * `host-states.ts` defines the states.
+ *
+ * An agent that can reach less than half of its region is in a minority, and may itself be isolated. It then gives
+ * newly unreachable hosts the state `doubted`, in which they keep their traffic. To find out which of them are really
+ * down, it uses the routers' roll call: the list of agents that have recently contacted a router.
+ */
 import {
   type AgentSeen,
   holderAmong,
@@ -15,32 +22,35 @@ import type { Exclusion } from "./out.js";
 import { type Roll, ROLL_CALL } from "./roll-call.js";
 
 export interface Absence {
-  /** How its agent went, as earlier releases are told. */
+  /** How the worker's agent went away, in the form that earlier releases understand. */
   readonly state: "dead" | "left";
-  /** Undefined while the agent is only silent. */
+  /** Undefined while the agent is merely unreachable. */
   readonly exclusion: Extract<Exclusion, "evicted" | "left" | "renamed"> | undefined;
   /** The region has recorded it, so the absence is not only this agent's view. */
   readonly isRecorded: boolean;
-  /** The silent agent departed over an hour ago. */
+  /** The agent is unreachable, and its departure was recorded over an hour ago. */
   readonly isLongGone?: true;
 }
 
 export interface NodeAbsence extends Pick<Absence, "isRecorded"> {
-  /** Since when this agent has missed the node, by its monotonic clock. */
+  /** When this agent lost contact with the node, by its monotonic clock. */
   readonly sinceMs: number;
 }
 
 /** Workers without a running agent. */
 export type WorkersDown = ReadonlyMap<string, Absence>;
 
-/** Of several agents with one worker's name, the likeliest to return speaks for it. */
+/** If several absent agents have the same worker name, the one that is likeliest to return determines its absence. */
 const LIKELIEST_FIRST: readonly Absence["exclusion"][] = [undefined, "left", "renamed", "evicted"];
 
 const LONG_GONE_MS = 3_600_000;
-/** An agent that is cut off declares its peers dead one after the other, and knows within this time that it has lost most of them. */
+/**
+ * A host is definitely down after this long, unless this agent is in a minority. An isolated agent declares its peers
+ * dead one by one, and notices within this time that it has lost most of them.
+ */
 const SURE_AFTER_MS = 60_000;
 
-/** What this agent knows of another, from the last look that included it. */
+/** What this agent knows about another, from the last evaluation that included it. */
 interface Known {
   unheardSinceMs: number | undefined;
   wasEvicted: boolean;
@@ -56,47 +66,55 @@ export class WorkerHealth {
   #isWitnessed = false;
   #isWaiting = false;
 
-  /** `surelySilent` is that of this agent's last run. */
+  /** `surelySilent` is the list that this agent saved during its last run. */
   constructor(surelySilent: readonly string[] = []) {
     this.#surelySilent = new Set(surelySilent);
   }
 
-  /** Nodes that no doubt brings back, although the region could not record their departure. */
+  /**
+   * The nodes that are definitely down, although the region could not record their departure. They stay down even if
+   * this agent later finds itself in a minority.
+   */
   get surelySilent(): readonly string[] {
     return [...this.#surelySilent];
   }
 
-  /** Since when this agent hears less than half of the voters. */
+  /** Since when this agent has been able to reach less than half of the voters. */
   get minoritySinceMs(): number | undefined {
     return this.#minoritySinceMs;
   }
 
-  /** It is in a minority, and a router tells it which of the others still run. */
+  /** This agent is in a minority, and a router is telling it which other agents are still running. */
   get isWitnessed(): boolean {
     return this.#isWitnessed;
   }
 
-  /** The last look has given an absent agent more time, or waits for the routers' word, so the answer may change by itself. */
+  /**
+   * Whether the result may change with time alone, because a host is in a grace period or the routers are being asked.
+   */
   get isWaiting(): boolean {
     return this.#isWaiting;
   }
 
-  /** Undefined for a node that no look has included. */
+  /** Undefined for a node that has never been evaluated. */
   stateOf(node: string): HostState | undefined {
     return this.#known.get(node)?.state;
   }
 
-  /** The first of these nodes that holds its name. */
+  /** Returns the first of these nodes whose state lets it hold its worker name. */
   holderAmong(nodes: readonly string[]): string | undefined {
     return holderAmong(nodes, this.#presences);
   }
 
-  /** Undefined unless the node is missed. */
+  /** Undefined unless the node's state counts as absent. */
   absenceOf(node: string): NodeAbsence | undefined {
     return this.#known.get(node)?.absence;
   }
 
-  /** `agents` are all enlisted ones with this agent, and any others together with all agents of the same worker. */
+  /**
+   * Updates the hosts' states, and returns the workers that are down. `agents` must include this agent and all others
+   * on the roster. If it includes any further agent, it must include all agents with that worker name.
+   */
   look(agents: readonly AgentSeen[], nowMs: number, askRouters: () => Roll | undefined = () => undefined): WorkersDown {
     const seen = agents.map((agent) => ({ agent, presence: this.#notePresence(agent, nowMs) }));
     const { isMinority, roll, isAsking } = census(seen, askRouters);
@@ -129,19 +147,24 @@ export class WorkerHealth {
     return down;
   }
 
-  /** Doubt keeps what passed, and revives nothing. Only the host itself does that, by reaching this agent or a router. */
+  /**
+   * Whether an unreachable host stays down even while this agent is in a minority. A host that died an hour ago must
+   * not get traffic again just because this agent becomes isolated. Only the host itself ends this state, by contacting
+   * this agent or a router.
+   */
   #isSure(node: string, roll: Roll | undefined, nowMs: number): boolean {
     if (roll?.nodes.includes(node) === true) return false;
     if (this.#surelySilent.has(node)) return true;
     if (this.#minoritySinceMs === undefined)
       return nowMs - (this.#knownOf(node).unheardSinceMs ?? nowMs) >= SURE_AFTER_MS;
-    // A host that runs behind the cut has noticed it at about the same time, and has asked the routers since.
+    // A host that is running behind the network partition would have noticed it at about the same time, and would have
+    // contacted the routers by now.
     return roll?.isWhole === true && nowMs - this.#minoritySinceMs >= ROLL_CALL.heardMs;
   }
 
   /**
-   * When most hosts die at once, some are declared dead before this agent notices that it is in a minority. They stay hidden while the
-   * routers do not name them, and for the moment that the routers need to answer.
+   * When most hosts die at once, some are declared dead before this agent notices that it is in a minority. Their
+   * machines stay hidden as long as no roll call lists them, and for the short time that the routers need to respond.
    */
   #staysSilent(node: string, roll: Roll | undefined, nowMs: number): boolean {
     if (this.#presences.get(node) !== "silent") return false;
@@ -180,13 +203,15 @@ interface Seen {
 }
 
 /**
- * A firewall may close gossip host by host, and each shrinking majority records a departure. So the routers are asked as soon as most hosts
- * are silent, recorded or not, and a host that they hear counts again.
+ * Determines whether this agent is in a minority. A firewall may block gossip one host at a time, so that a shrinking
+ * majority records each departure. The routers are therefore asked as soon as most hosts are unreachable, whether or
+ * not their departures are recorded, and a host on their roll counts again.
  */
 function census(seen: readonly Seen[], askRouters: () => Roll | undefined) {
   const voters = seen.filter(({ agent, presence }) => votes(agent, presence));
   const departed = seen.filter(({ agent, presence }) => presence === "silent" && !votes(agent, presence));
-  // Suspects count as absent here. Behind a cut all peers are suspected before the first is declared dead.
+  // Suspects count as absent here, because an isolated agent suspects all its peers before it declares the first one
+  // dead.
   const heard = voters.filter(({ agent }) => agent.state === "alive").length;
   const isAsking = heard * 2 < voters.length + departed.length;
   const roll = isAsking ? askRouters() : undefined;
@@ -194,6 +219,7 @@ function census(seen: readonly Seen[], askRouters: () => Roll | undefined) {
   return { isAsking, roll, isMinority };
 }
 
+/** Whether the host is unreachable from this agent, but has contacted a router. */
 function isRolled({ agent, presence }: Seen, roll: Roll | undefined): boolean {
   return presence === "silent" && roll?.nodes.includes(agent.node) === true;
 }

@@ -1,11 +1,13 @@
 /**
- * The hosts that have had one worker's name. The name belongs to the oldest of them that is up, and each row to the host that it came from:
- * ops/guide/inside/hosts.md#names.
+ * Tells apart the hosts that have used one worker name, for example after autoscaling has replaced a host. The name
+ * belongs to the oldest of these hosts that is up. Each row belongs to the host that it came from, so that a new host
+ * does not make its dead predecessor's machines look healthy. A node's name record, `tenure/NODE`, says when it got the
+ * name and when it took it over. See ops/guide/inside/hosts.md#names.
  */
 import type { Orders } from "./worker-orders.js";
 
 export interface NamedHost {
-  /** One node. Nodes without a record of their tenure cannot be told apart, and count as one host, which is the oldest. */
+  /** Normally one node. Nodes without a name record cannot be told apart, so together they count as the oldest host. */
   readonly nodes: readonly string[];
   /** When it got the name, in Unix ms; 0 without a record. */
   readonly namedMs: number;
@@ -16,7 +18,7 @@ export interface NamedHost {
 /** Earlier takeovers are forgotten. Rows that other workers wrote during them then count as the previous host's. */
 const TAKEOVERS_MAX = 64;
 
-/** The oldest first. */
+/** Groups the nodes of one worker name into hosts, with the oldest host first. */
 export function hostsOf(orders: Orders, nodes: readonly string[]): NamedHost[] {
   const namedMs = (node: string): number => orders[`tenure/${node}`]?.atMs ?? 0;
   const unrecorded = nodes.filter((node) => namedMs(node) === 0);
@@ -30,12 +32,18 @@ export function hostsOf(orders: Orders, nodes: readonly string[]): NamedHost[] {
   }));
 }
 
-/** A row that another worker has written, as in a hand-over, is for the host that had the name at that time. */
+/**
+ * The host to which a row belongs. If another worker wrote the row, as in a hand-over, it is the host that held the
+ * name at that time.
+ */
 export function hostOfRow(hosts: readonly NamedHost[], writer: string, writtenMs: number): NamedHost | undefined {
   return hosts.find(({ nodes }) => nodes.includes(writer)) ?? holderAt(hosts, writtenMs);
 }
 
-/** The hosts that a row may be meant for. Another worker may have written it behind a cut, without knowing the latest takeover. */
+/**
+ * All hosts for which a row may be meant. Another worker may have written it behind a network partition, without
+ * knowing of the latest takeover.
+ */
 export function claimantsOfRow(hosts: readonly NamedHost[], writer: string, writtenMs: number): NamedHost[] {
   const own = hostOfRow(hosts, writer, writtenMs);
   return hosts.filter((host) => host === own || (own?.nodes.includes(writer) === false && host.namedMs <= writtenMs));
@@ -56,7 +64,7 @@ export function holderAt(hosts: readonly NamedHost[], atMs: number): NamedHost |
   );
 }
 
-/** The `detail` of a host's tenure after a further takeover. */
+/** The `detail` of a host's name record after another takeover. */
 export function withTakeover({ takeoversMs }: NamedHost, atMs: number): number[] {
   return [...takeoversMs, atMs].slice(-TAKEOVERS_MAX);
 }

@@ -1,9 +1,14 @@
-/** What operators and hosts have ordered for a region's workers, and what follows from it. */
+/**
+ * Defines the administrative state of a region's workers, such as drains and removals, and derives its effect on their
+ * machines. Each entry is called an "order", after the replicated table `_patina_orders` that holds it. Operators write
+ * some orders, and hosts write others themselves.
+ */
 import type { Exclusion } from "./out.js";
 
 /** Orders for the whole region have this in place of a worker's name. */
 export const WHOLE_REGION = "";
 
+/** How long a host has been away, and how far its automatic removal has progressed. */
 export interface AbsenceRecord {
   readonly awayMs: number;
   readonly isRemoved?: true;
@@ -11,24 +16,29 @@ export interface AbsenceRecord {
   readonly droppedIn?: number;
 }
 
-/** Each kind is ordered and lifted by itself, so a host that boots never lifts its operator's drain. The last four are about one node of the worker. */
+/**
+ * The kinds of order, each with the type of its details. Each kind is set and cleared separately, so a host that boots
+ * never clears an operator's drain. The last four kinds apply to one node of the worker.
+ */
 export interface OrderDetails {
-  /** Of a worker, or of the region. */
+  /** An operator has drained the worker or the whole region. */
   readonly drain: undefined;
-  /** The drain that a host orders for itself, with its node. Earlier releases leave that empty. */
+  /** A host has drained itself to shut down. The detail is its node id, which earlier releases leave empty. */
   readonly shutdown: string;
-  /** The nodes that had the worker's name. */
+  /** An operator has removed the worker. The detail lists the nodes that had its name. */
   readonly removal: readonly string[];
   /** The worker's nodes are about to join another region, so its machines stay listed after its agent has stopped. */
   readonly transfer: readonly string[];
-  /** Of the region: the seconds that a worker may stay away. */
+  /** A setting of the region: how many seconds a worker may stay away before it is removed. */
   readonly "auto-remove": number;
-  /** When it took the name over from another host. `atMs` is when it got the name. */
+  /**
+   * The times at which the node took the name over from another host. The order's `atMs` is when it first got the name.
+   */
   readonly [tenure: `tenure/${string}`]: readonly number[];
   readonly [absence: `absence/${string}`]: AbsenceRecord;
-  /** An operator has removed it, and it has yet to delete the rows that only it knows of. */
+  /** An operator has removed the node, which has yet to delete the rows that only it knows of. */
   readonly [clearing: `clearing/${string}`]: undefined;
-  /** An operator has told it to take over the rows of former hosts, and it has yet to write them. */
+  /** An operator has told the node to take over the rows of former hosts, and it has yet to rewrite them. */
   readonly [adoption: `adoption/${string}`]: undefined;
 }
 
@@ -40,7 +50,10 @@ const TRANSFER_MS_MAX = 3_600_000;
 /** The orders that are in force for one worker. */
 export type Orders = { readonly [Kind in OrderKind]?: { readonly detail: OrderDetails[Kind]; readonly atMs: number } };
 
-/** `nodes` have the worker's name. A removal does not hold for a new host with that name, which autoscaling may start any day. */
+/**
+ * Returns why the orders exclude a worker's machines, if they do. `nodes` are the nodes with the worker's name. A
+ * removal does not apply to a new host with that name, which autoscaling may start at any time.
+ */
 export function orderedExclusion(orders: Orders, nodes: readonly string[]): Exclusion | undefined {
   const { removal, drain, shutdown } = orders;
   if (removal !== undefined && nodes.every((node) => removedNodes(orders).includes(node))) return "removed";
@@ -52,14 +65,20 @@ export function removedNodes({ removal }: Orders): readonly string[] {
   return removal?.detail ?? [];
 }
 
-/** The removed nodes whose names new hosts have taken. They no longer speak for those names. `workers` is by node. */
+/**
+ * The removed nodes whose worker names new hosts have taken, and which no longer represent those names. `workers` maps
+ * each node to its worker name.
+ */
 export function replacedNodes(workers: ReadonlyMap<string, string>, ordersOf: (worker: string) => Orders): Set<string> {
   const isRemoved = ([node, worker]: [string, string]): boolean => removedNodes(ordersOf(worker)).includes(node);
   const taken = new Set([...workers].flatMap((it) => (isRemoved(it) ? [] : it[1])));
   return new Set([...workers].flatMap((it) => (isRemoved(it) && taken.has(it[1]) ? it[0] : [])));
 }
 
-/** An order from a clock that is far ahead holds no longer than any other. */
+/**
+ * Whether the node is moving to another region. The time limit applies in both directions, so that an order written by
+ * a clock that is far ahead does not last indefinitely.
+ */
 export function isInTransfer({ transfer }: Orders, node: string, wallMs: number): boolean {
   return transfer?.detail.includes(node) === true && Math.abs(wallMs - transfer.atMs) < TRANSFER_MS_MAX;
 }

@@ -1,16 +1,30 @@
-/** What a region does with its notes of moves: for how long it tells them, whom they keep out, and which steps it takes. */
+/**
+ * The rules by which one region handles its move notes. When a machine moves between regions, each region keeps a note
+ * beside the machine's row, which tells readers (the agents that build endpoint lists) which row counts. These
+ * functions decide how long a note is included in responses, when it blocks a new row with the same id, and whether a
+ * step of a move may still be applied. `move-notes.ts` in the `endpoints` package describes the steps.
+ */
 import type { MachineRow, MoveNote } from "@patina/endpoints";
 
-/** Readers need a note only while they have old answers, and an old worker may write for a while. A later move then deletes it. */
+/**
+ * How long a finished move's note is valid. Readers need it while they hold old responses, and the old worker may keep
+ * writing for a while. A later move deletes expired notes.
+ */
 export const MOVE_NOTES_FOR_MS = 7 * 86_400_000;
-/** Readers may have an answer of the new region from before the move for this long. */
+/**
+ * How long responses include the copy of a moved row. For this long, readers may hold a response from the new region
+ * that predates the move.
+ */
 export const MOVE_COPY_FOR_MS = 600_000;
-/** The index lists an app's new region within this time. It is shorter than the hold-down of a removed app. */
+/**
+ * The global index lists an app's new region within this time, which is shorter than the delay before it drops the old
+ * region.
+ */
 export const MOVE_INDEXED_AFTER_MS = 3000;
 
 export interface KeptNote {
   readonly note: MoveNote;
-  /** Empty if an agent of an earlier release could not tell. */
+  /** Empty if the note was written by an earlier release that did not know the app. */
   readonly app: string;
   /** When this state of the move began, by the clock of the agent that wrote it. */
   readonly atMs: number;
@@ -20,18 +34,18 @@ export function isUnfinished({ state, open }: MoveNote): boolean {
   return state === "leaving" || open === true;
 }
 
-/** Such a note binds nobody, whether or not it is deleted yet. */
+/** An expired note has no effect, even if it has not been deleted yet. */
 export function isExpired({ note, atMs }: KeptNote, nowMs: number): boolean {
   return !isUnfinished(note) && nowMs - atMs >= MOVE_NOTES_FOR_MS;
 }
 
-/** The note as readers get it. */
+/** The note as responses include it now, without the fields that have expired. */
 export function toldNote(kept: KeptNote, nowMs: number): MoveNote | undefined {
   if (isExpired(kept, nowMs)) return undefined;
   const { row, origin, ...note } = kept.note;
   const ageMs = nowMs - kept.atMs;
   const late = ageMs >= MOVE_INDEXED_AFTER_MS ? ({ late: true } as const) : {};
-  // After that time, the origin may give the id to a new machine.
+  // `origin` is omitted after this time, so that the machine's first region can reuse the id for a new machine.
   const isYoung = origin !== undefined && nowMs - (note.life ?? 0) < MOVE_NOTES_FOR_MS;
   return {
     ...note,
@@ -40,39 +54,47 @@ export function toldNote(kept: KeptNote, nowMs: number): MoveNote | undefined {
   };
 }
 
-/** When `toldNote` or `isNews` may next change by time alone. */
+/** When the result of `visibleNote` or `isRecentMove` may next change with time alone. */
 export function toldUntilMs({ note, atMs }: KeptNote, nowMs: number): number {
   const ends = [MOVE_INDEXED_AFTER_MS, MOVE_COPY_FOR_MS, MOVE_NOTES_FOR_MS].map((ms) => atMs + ms);
   return Math.min(...[...ends, (note.life ?? 0) + MOVE_NOTES_FOR_MS].filter((ms) => ms > nowMs));
 }
 
-/** Whether the region answers for the app even without a machine: to hand out a copy, or to overrule one. */
+/**
+ * Whether the region must report the app even without a machine, to supply a copy of the row or to override another
+ * region's copy.
+ */
 export function isNews({ note, atMs }: KeptNote, nowMs: number): boolean {
   return note.open === true || nowMs - atMs < MOVE_COPY_FOR_MS;
 }
 
-/** Whether the app may not create a row of this id: it would be taken for the machine that has left. */
+/** Whether the app may not create a row with this id, because it would be mistaken for the machine that has left. */
 export function keepsOut(kept: KeptNote, app: string, nowMs: number): boolean {
   return kept.note.state !== "here" && !isExpired(kept, nowMs) && (kept.app === "" || kept.app === app);
 }
 
-/** What a region has of an id. */
+/** One region's row and move note for a machine id. */
 export interface MachineAt {
   readonly region: string;
   readonly row: MachineRow | undefined;
   readonly note: MoveNote | undefined;
-  /** Of the row. */
+  /** The row's app, and when the row was last written. */
   readonly app?: string | undefined;
   readonly writtenMs?: number | undefined;
+  /** The note's app, and when the note was written. */
   readonly noteApp?: string | undefined;
   readonly notedMs?: number | undefined;
   /** The region's clock. */
   readonly nowMs?: number | undefined;
 }
 
-/** The row that a step was decided on; null if there was none. Without a time, the row may have been updated since. */
+/**
+ * The row on which a step was planned, or null if there was none. Without `writtenMs`, the step tolerates updates to
+ * the row.
+ */
 export type RowRead = { readonly app: string; readonly writtenMs?: number | undefined } | null;
 
+/** Whether the region's row is still the one on which the step was planned. */
 export function isAsRead(read: RowRead, { row, app, writtenMs }: MachineAt): boolean {
   if (read === null || row === undefined) return read === null && row === undefined;
   return read.app === app && (read.writtenMs ?? writtenMs) === writtenMs;

@@ -1,6 +1,7 @@
 /**
- * Decides the steps that move a machine between regions, and how an interrupted move is settled. It must not do I/O, and no step
- * may delete a machine's only row. `operator` and `regional/` perform the steps.
+ * This package plans the steps that move a machine between regions, and those that finish or cancel an interrupted
+ * move. No step may delete a machine's only row. The package must not do I/O: `operator` and `regional/` perform the
+ * steps.
  */
 export {
   isAsRead,

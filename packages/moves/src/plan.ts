@@ -1,4 +1,9 @@
-/** The next step of a move. It follows from what the regions have, so a move that was interrupted continues with the step that is missing. */
+/**
+ * Plans the next step in moving a machine to another region. The source first notes that the machine is leaving, the
+ * destination then creates its row, and the source finally deletes the old row. Each step is derived only from the rows
+ * and move notes that the regions have now, so an interrupted move continues where it stopped. The caller performs the
+ * step, reads the regions again, and repeats until the plan is `done`.
+ */
 import type { MachineAt } from "./in-region.js";
 import { type Settling, settleLives, stay, step } from "./settle.js";
 import {
@@ -17,9 +22,9 @@ import {
 } from "./survey.js";
 
 export interface MoveWish {
-  /** A region that was read. */
+  /** The destination, which must be among the regions that were read. */
   readonly to: string;
-  /** Chooses among machines of one id. */
+  /** Selects the machine if several apps use the same id. */
   readonly app?: string | undefined;
   /** Every region of the fleet was read. */
   readonly isWhole: boolean;
@@ -30,7 +35,7 @@ export type MovePlan =
   | { readonly kind: "done" }
   /** No region has the machine. */
   | { readonly kind: "absent" }
-  /** The machine is moving from one region to another, which is not the wanted one. */
+  /** The machine is already moving to a different region than the requested one. */
   | { readonly kind: "underway"; readonly from: string; readonly to: string };
 
 export function planMove(places: readonly MachineAt[], wish: MoveWish): MovePlan {
@@ -47,7 +52,7 @@ export function planMove(places: readonly MachineAt[], wish: MoveWish): MovePlan
   if (leaving !== undefined && survey.at(leaving.note.region) === undefined)
     return stay(survey, leaving, leaving, leaving.note.region);
   const settling = settleLives(survey, heads);
-  // Whoever moves the machine says that it runs.
+  // A request to move the machine implies that it is running, so its old row can count again.
   if (settling?.kind === "orphaned") return step(settling.revival);
   if (settling?.kind === "step" && isCancelledBy(settling.step, to, machine))
     return stay(survey, to, to, to.note.region);
@@ -56,7 +61,10 @@ export function planMove(places: readonly MachineAt[], wish: MoveWish): MovePlan
   return machine === to ? { kind: "done" } : leave(survey, machine, to);
 }
 
-/** Whether the step would delete the old row of an unfinished move in the very region that is wanted. That row counts again instead. */
+/**
+ * Whether the step would delete an unfinished move's old row in the requested destination. The move is then cancelled
+ * instead, so that this row counts again.
+ */
 function isCancelledBy({ kind, region, note }: MoveStep, to: MachineAt, machine: MachineAt | undefined): to is NotedAt {
   if (kind !== "depart" || region !== to.region || !isNoted(to) || machine?.region !== note.region) return false;
   return to.note.state === "leaving" && to.note.number === note.number && to.note.region === note.region;
@@ -80,7 +88,10 @@ function arrive(survey: Survey, from: NotedAt, to: MachineAt): MovePlan {
   return step({ ...stepAt(to, app), kind: "arrive", row: from.row ?? {}, note: arrived });
 }
 
-/** The machine has ended. The wanted region stops keeping its id out, and a row that it creates has a life of its own. */
+/**
+ * The machine no longer exists anywhere. Unblocks its id in the destination, where a new row then counts as a new
+ * machine.
+ */
 function release(survey: Survey, to: MachineAt, app: string | undefined): MovePlan {
   const isKeptOut = isNoted(to) && to.note.state === "gone" && !isOver(to) && isSameApp(appOfNote(to), app);
   if (!isKeptOut || !survey.isWhole) return { kind: "absent" };

@@ -1,6 +1,10 @@
 /**
- * Ends moves that an interruption or a restore has left open. A row is deleted only after its successor was read in the successor's own
- * region: the new row, or the note of a finished move whose row was deleted there. Every other doubt is left to the operator.
+ * Plans how to finish or cancel ("settle") a machine's move between regions after an interruption or a restore. It
+ * works from each region's row and move note. A "life" is one machine from its creation to its deletion, and its "head"
+ * is its latest note.
+ *
+ * An old row is deleted only after the new region has itself shown either the new row, or the note of a finished move
+ * whose row was deleted there. Every other unclear case is left to the operator.
  */
 import { homeOf, isOpenHere, originOf } from "@patina/endpoints";
 import { isUnfinished, type MachineAt } from "./in-region.js";
@@ -29,20 +33,20 @@ interface Stepping {
 
 export type Settling =
   | Stepping
-  /** Regions have different machines of this id. */
+  /** Several regions have different machines with this id. */
   | { readonly kind: "ambiguous"; readonly regions: readonly string[] }
-  /** The region has another app's machine of this id, or needs its note. */
+  /** The region has another app's machine with this id, or still needs that app's note. */
   | { readonly kind: "occupied"; readonly region: string }
   /** `region` has an old row, and the new one was deleted in `home` before the move had ended. `revival` makes the old row count again. */
   | { readonly kind: "orphaned"; readonly region: string; readonly home: string; readonly revival: MoveStep }
   /** The next step depends on a region that has not answered. */
   | { readonly kind: "unread" };
 
-/** The next step, else what keeps a move open. Undefined if all moves of this id have ended. */
+/** Returns the next step, or else what keeps a move open. Returns undefined if all moves of this id are finished. */
 export function planSettling(places: readonly MachineAt[], isWhole: boolean): Settling | undefined {
   const survey = new Survey(places, isWhole);
   const moved = survey.machines().filter(hasToldRow);
-  // A machine may have moved twice from one row, if that returned with a restore.
+  // One row can have moved to two regions, if a restore brought it back after the first move.
   const twins = moved.filter((one) => moved.some((other) => other !== one && other.app === one.app));
   const regions = twins.map(({ region }) => region);
   return settleLives(survey, survey.heads()) ?? (twins.length > 0 ? { kind: "ambiguous", regions } : undefined);
@@ -50,7 +54,7 @@ export function planSettling(places: readonly MachineAt[], isWhole: boolean): Se
 
 export function settleLives(survey: Survey, heads: readonly NotedAt[]): Settling | undefined {
   const settlers = { leaving: cancel, gone: rescue, here: tidy };
-  // Lost arrivals come first, since any new note of their region would hide the loss.
+  // Handle arrivals that a region has lost first, because any new note in that region would hide the loss.
   const ordered = heads.toSorted((a, b) => Number(survey.isLost(b)) - Number(survey.isLost(a)));
   const all = ordered.flatMap((head) => settlers[head.note.state](survey, head) ?? []);
   return all.find(({ kind }) => kind === "step") ?? all[0];
@@ -60,7 +64,7 @@ export function step(next: MoveStep): Stepping {
   return { kind: "step", step: next };
 }
 
-/** The machine has not arrived, so it stays. */
+/** The machine has not arrived at its destination, so it stays where it is. */
 function cancel(survey: Survey, head: NotedAt): Settling {
   const isUnread = survey.at(head.note.region) === undefined && !survey.isWhole;
   return isUnread ? { kind: "unread" } : stay(survey, head, head, head.note.region);
@@ -72,7 +76,10 @@ export function stay(survey: Survey, head: NotedAt, place: MachineAt, from: stri
   return step({ ...stepAt(place, appOfNote(head)), kind: "stay", note });
 }
 
-/** The new region may have lost the arrival, by a restore or with the disk of the only agent that had it. The old one has a copy. */
+/**
+ * Repeats an arrival that the new region has lost, through a restore or with the disk of the only agent that had it.
+ * The old region's note has a copy of the row.
+ */
 function rescue(survey: Survey, head: NotedAt): Settling | undefined {
   const { number, region, row } = head.note;
   const [home, app] = [survey.at(region), appOfNote(head)];
@@ -93,12 +100,15 @@ function rescue(survey: Survey, head: NotedAt): Settling | undefined {
   return step({ ...stepAt(home, app), kind: "stay", note });
 }
 
-/** The machine has arrived. Other regions lose their old rows and note where it went; then the move is closed. */
+/**
+ * Finishes a move whose machine has arrived. Other regions delete their old rows and note where it went, and then the
+ * move is closed.
+ */
 function tidy(survey: Survey, head: NotedAt): Settling | undefined {
   const others = survey.places.filter((place) => place !== head);
   const old = others.find((place) => isRowOf(place, head));
   const isSure = head.note.life !== undefined && head.note.open !== true;
-  // Readers list such a row already.
+  // Two moves are open, and the later one's row was deleted. Endpoint lists already show the other row, so keep it.
   if (old !== undefined && isNoted(old) && isOpenHere(old) && isOpenHere(head) && !hasNotedRow(head))
     return stay(survey, head, old, head.region);
   if (old !== undefined && !hasNotedRow(head) && !isSure)
@@ -108,7 +118,7 @@ function tidy(survey: Survey, head: NotedAt): Settling | undefined {
       home: head.region,
       revival: stay(survey, head, old, head.region).step,
     };
-  // Rivals may have given one number to two moves. Their notes would contradict each other.
+  // Two concurrent moves may have got the same number. A new note with a higher number resolves the contradiction.
   const rival = survey.notes.find(
     (it) =>
       it.note.number === head.note.number &&
@@ -131,7 +141,11 @@ function tidy(survey: Survey, head: NotedAt): Settling | undefined {
   return survey.isWhole ? step({ ...stepAt(head, appOfNote(head)), kind: "stay", note: closed }) : { kind: "unread" };
 }
 
-/** A copy is handed out only while the move is open. So the new region's note outlives it, and its absence means a loss. */
+/**
+ * Records in `place` that the machine has gone, with a copy of its row. A copy is made only while the move is open, so
+ * a closed move is reopened first. The new region's note then outlives the copy, and a missing note proves that the
+ * arrival was lost.
+ */
 function depart(head: NotedAt, place: MachineAt, kind: "depart" | "stay"): Settling {
   const row = hasNotedRow(head) ? head.row : undefined;
   if (row !== undefined && head.note.open !== true)
@@ -145,7 +159,10 @@ function depart(head: NotedAt, place: MachineAt, kind: "depart" | "stay"): Settl
   });
 }
 
-/** Whether a region without a row of the machine lacks the note that keeps an old worker, or a late mover, from creating one. */
+/**
+ * Whether a region without the machine's row lacks the note that keeps an old worker, or a delayed move, from creating
+ * one.
+ */
 function isUnaware(survey: Survey, place: MachineAt, head: NotedAt): boolean {
   if (isNoted(place) && isOneLife(place, head) && isUnfinished(place.note)) return true;
   if (place.row !== undefined && isSameApp(place.app, appOfNote(head))) return false;
@@ -154,7 +171,10 @@ function isUnaware(survey: Survey, place: MachineAt, head: NotedAt): boolean {
   return place.region === toldOrigin(head) && (!isNoted(place) || isOver(place));
 }
 
-/** Whether readers take a newer row for the old one of this life. */
+/**
+ * Whether a new machine in the first region is hidden from endpoint lists, because it is taken for the moved machine's
+ * old row.
+ */
 function isMistaken(place: MachineAt, head: NotedAt): boolean {
   const isAtOrigin = place.region === toldOrigin(head) && isSameApp(place.app, appOfNote(head));
   return isAtOrigin && place.row !== undefined && !hasToldRow(place);

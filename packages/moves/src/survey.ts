@@ -1,4 +1,9 @@
-/** What a mover has read of one id in the regions: which notes and rows belong to one life, and the steps that it can ask for. */
+/**
+ * Interprets the rows and move notes that the regions have for one machine id, so that the next step of a move can be
+ * planned. An id can be reused, so rows and notes are grouped into "lives", each of which is one machine from its
+ * creation to its deletion. The file also has the functions that build notes and steps. `move-notes.ts` in the
+ * `endpoints` package describes the protocol.
+ */
 import {
   homeOf,
   isSameLife,
@@ -10,7 +15,7 @@ import {
 } from "@patina/endpoints";
 import { isExpired, isNews, isUnfinished, type KeptNote, type MachineAt, type RowRead, toldNote } from "./in-region.js";
 
-/** One transaction in `region`. It is refused if that region's row or note has changed since it was read. */
+/** One transaction in `region`. It is rejected if that region's row or note has changed since it was read. */
 export type MoveStep = {
   readonly region: string;
   readonly note: MoveNote;
@@ -28,7 +33,7 @@ export class Survey {
   readonly places: readonly MachineAt[];
   /** Every region of the fleet has answered. */
   readonly isWhole: boolean;
-  /** The latest first. */
+  /** The regions that have a note, with the latest note first. */
   readonly notes: readonly NotedAt[];
 
   constructor(places: readonly MachineAt[], isWhole: boolean) {
@@ -50,7 +55,7 @@ export class Survey {
     return this.notes.filter((noted) => this.notes.find((it) => isOneLife(noted, it)) === noted).reverse();
   }
 
-  /** The rows that no move has left behind. */
+  /** The regions whose row is a current machine, rather than the leftover of a move. */
   machines(): MachineAt[] {
     return this.places.filter((place) => {
       const latest = this.notes.find((noted) => isRowOf(place, noted));
@@ -64,7 +69,10 @@ export class Survey {
     return note.state === "gone" && home !== undefined && (home.note?.number ?? 0) < note.number;
   }
 
-  /** A region has one note for an id. Another app may take its place only if no reader and no open move would miss it. */
+  /**
+   * Whether another app still needs this region's note. A region has only one note per id, which may be replaced only
+   * if no endpoint list and no open move depends on it.
+   */
   isReserved(place: MachineAt, app: string | undefined): boolean {
     const isOthers = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !isOver(noted);
     const lost = this.heads().filter((head) => isOthers(head) && this.isLost(head));
@@ -95,12 +103,15 @@ export function isOver(noted: NotedAt): boolean {
   return isExpired(keptAt(noted), noted.nowMs ?? 0);
 }
 
-/** The note as readers get it now. */
+/** The note as the region's responses include it now. */
 export function told(noted: NotedAt): MoveNote | undefined {
   return toldNote(keptAt(noted), noted.nowMs ?? 0);
 }
 
-/** Notes of earlier releases are matched by their app, or as the two halves of one move. */
+/**
+ * Whether two notes are about the same machine. Notes of earlier releases are matched by their app, or as the two
+ * halves of one move.
+ */
 export function isOneLife(a: NotedAt, b: NotedAt): boolean {
   if (a.note.life !== undefined && b.note.life !== undefined)
     return isSameLife(a.note, b.note) && a.note.origin === b.note.origin;
@@ -114,12 +125,15 @@ export function hasNotedRow(place: MachineAt): boolean {
   return place.note.state !== "gone" || !isOver(place);
 }
 
-/** The same, as readers see it. Once the note has expired, the row's next move begins a new life. */
+/** Like `hasNotedRow`, but false once the note has expired. The row's next move then begins a new life. */
 export function hasToldRow(place: MachineAt): boolean {
   return isNoted(place) && hasNotedRow(place) && !isOver(place);
 }
 
-/** Whether the region has a row of this note's life. One without a note is that only if it is older than the first move. */
+/**
+ * Whether the region's row belongs to this note's life. A row without a note does only if it is in the first region,
+ * and predates the first move.
+ */
 export function isRowOf(place: MachineAt, noted: NotedAt): boolean {
   if (isNoted(place) && hasNotedRow(place) && isOneLife(place, noted)) return true;
   if (hasToldRow(place)) return false;

@@ -1,21 +1,27 @@
-/** Finds apps for callers that ignore case, and the names above apps with dots. Most apps have neither, and take no memory here. */
+/**
+ * Indexes app names for case-insensitive lookups, such as DNS queries. It finds the app `Shop` under the name `shop`.
+ * It also knows that `shop` is a parent name of the app `api.shop`, so that DNS does not deny that the parent exists.
+ * Most app names have neither capitals nor dots, and take no memory here.
+ */
 import { APP_CHARS_MAX } from "@patina/base";
 import { NameTable } from "./names/name-table.js";
 import { emptyBytes } from "./names/page.js";
 
-/** What else a name in lower case stands for. */
+/** What a lower-case name can refer to, apart from the app with exactly that name. */
 export interface Spellings {
-  /** Apps with capitals that have this name apart from their case. */
+  /** The apps with capitals whose names differ from this name only in case. */
   readonly others?: readonly string[];
-  /** An app's name ends with a dot and this name. */
+  /** This is a parent name: some app's name ends with a dot followed by this name. */
   readonly isAbove?: true;
 }
 
-/** Apps that differ only in case. Callers that ignore case find no further ones. */
+/** The most apps that a case-insensitive lookup finds for one name. */
 const SPELLINGS_MAX = 64;
 const NOTHING = emptyBytes();
 
-/** Each table has a key for each pair of a name in lower case and an app. */
+/**
+ * Both tables are used as sorted sets. Each key is a quoted lower-case name, followed by an app that the name leads to.
+ */
 export class AppNames {
   readonly #capitalized = new NameTable();
   readonly #appsBelow = new NameTable();
@@ -37,7 +43,7 @@ export class AppNames {
   }
 }
 
-/** In quotes, no name is the start of another one. */
+/** Quotes the name, so that a prefix search for `web` does not match the keys of `web2`. */
 function keyOf(lower: string): string {
   return JSON.stringify(lower);
 }
@@ -55,17 +61,21 @@ export function relatedNames(app: string): string[] {
   return lower === app ? namesAbove(lower) : [lower, ...namesAbove(lower)];
 }
 
+/** For `a.b.c`, returns `b.c` and `c`. */
 function namesAbove(lower: string): string[] {
   return lower.includes(".") ? [...lower.matchAll(/\./g)].map(({ index }) => lower.slice(index + 1)) : [];
 }
 
-/** The app for a caller that ignores case: the exact name, or else that in lower case, or else the first with capitals. */
+/**
+ * Chooses the app for a case-insensitive lookup: the exact name, or else the lower-case name, or else the first name
+ * with capitals.
+ */
 export function appNamed(name: string, hasLower: boolean, { others = [] }: Spellings = {}): string {
   if (others.includes(name)) return name;
   return (hasLower ? undefined : others[0]) ?? name.toLowerCase();
 }
 
-/** The spellings of two sets of apps. */
+/** Combines what two sources know about the same name. */
 export function joinSpellings(a: Spellings | undefined, b: Spellings | undefined): Spellings | undefined {
   if (a === undefined || b === undefined) return a ?? b;
   const others = [...new Set([...(a.others ?? []), ...(b.others ?? [])])].sort();

@@ -1,6 +1,7 @@
 /**
- * Makes one caller's list of an app: its order, health, weights, shares and completeness. `/endpoints`, `/placement`, watches, the DNS and
- * xDS say in a `Question` what they select, and only encode the result.
+ * Builds an app's endpoint list for one client (the "caller"), with its order, health, weights, traffic shares and
+ * completeness. `/endpoints`, `/placement`, watches, DNS and xDS each describe their selection in a `Question`, and
+ * only encode the result of `callerList`. As a result, all interfaces give a client the same machines.
  */
 import { hash32, type Now } from "@patina/base";
 import {
@@ -20,17 +21,17 @@ import type { Missing, Plan } from "./plan.js";
 
 /** What a caller selects. */
 export interface Question {
-  /** The caller's place. Default: a worker's own region, and at a router the order of the placement. */
+  /** Where the caller is. A worker defaults to its own region, and a router keeps the placement's order. */
   readonly near?: Near | undefined;
-  /** In lower case. A machine needs all of them. */
+  /** The tags, in lower case, that a machine must all have. */
   readonly tags?: readonly string[];
   /** Only these regions, or only the first one that would get traffic. */
   readonly regions?: readonly string[] | "first" | undefined;
-  /** Only so many machines. `seed` differs between agents, so that they choose different ones. */
+  /** Limits the list to `count` machines. `seed` differs between agents, so that they choose different machines. */
   readonly nearest?: { readonly count: number; readonly seed: string } | undefined;
   /** For callers that use every machine that they get: a lost region is left out instead of coming last. */
   readonly omitsLost?: boolean;
-  /** Machines that are older than the caller accepts. */
+  /** The machines whose data is older than the caller's `max_age`. */
   readonly tooOld?: readonly TooOld[];
 }
 
@@ -43,18 +44,21 @@ export interface TooOld {
 /** An app as an agent knows it. */
 export interface Known {
   readonly placement: Omit<Placement, "endpoints">;
-  /** The agent's map is not whole, so the app may be in further regions. */
+  /** The agent's map of apps to regions is incomplete, so the app may run in further regions. */
   readonly hasPartialMap?: boolean;
-  /** A worker with a partial map has a router's last word on the app, or has no routers. So it knows of no further region to wait for. */
+  /**
+   * Although its map is incomplete, the worker still has a router's last response about the app, or the fleet has no
+   * routers. It therefore knows of no further region to wait for.
+   */
   readonly hasLastWord?: boolean | undefined;
 }
 
 /** What the answering agent knows besides the app. */
 export interface Viewpoint {
   readonly rules: EndpointRules;
-  /** The known regions. Without them, any name may be a region's. */
+  /** The known regions and their locations. If omitted, any region name is assumed to be valid. */
   readonly places?: ReadonlyMap<string, Location | undefined>;
-  /** At a worker. */
+  /** Set on a worker, and undefined on a router. */
   readonly ownRegion?: string | undefined;
 }
 
@@ -63,7 +67,7 @@ export interface ListedRegion extends RegionShare {
   readonly used: readonly Endpoint[];
   /** Machines that are not used only because the region is lost. */
   readonly lost: readonly Endpoint[];
-  /** Started machines that are not used because their worker or registrar is silent. */
+  /** Started machines that are not used because their worker or registrar is unreachable. */
   readonly silent: readonly Endpoint[];
   /** Machines that are not used only because their worker is unconfirmed. */
   readonly demoted: readonly Endpoint[];
@@ -74,26 +78,29 @@ export interface CallerList extends Pick<Placement, "app" | "result" | "complete
   readonly endpoints: readonly Endpoint[] | undefined;
   /** The selected regions that have the app, in the order of `endpoints`. */
   readonly regions: readonly ListedRegion[];
-  /** One region gets all traffic, and the machines of each region weigh the same. The order then says everything. */
+  /**
+   * One region gets all traffic, and the machines within each region have equal weights, so endpoints need no `share`.
+   */
   readonly isPlain: boolean;
-  /** Every selected region that is known to have the app has told its machines, now or earlier. */
+  /** Every selected region that is known to have the app has reported its machines, now or earlier. */
   readonly isTold: boolean;
 }
 
-/** Millionths, as in xDS. */
+/** Shares are rounded to millionths, as in xDS. */
 const SHARE_DIGITS = 6;
-/** Steps of this size spread any number of turns evenly over the seats. */
+/** Stepping by the golden ratio spreads any number of picks evenly over the capacity slots. */
 const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
 
 export function callerList(known: Known, question: Question, at: Viewpoint): CallerList {
   const { app, result, complete, missing } = known.placement;
   const { tags = [], nearest } = question;
   const named = namedIn(question);
-  // With a tag, all regions are judged together, or a silent former primary would be its own region's last resort.
+  // With a tag, all regions are evaluated together. Otherwise, a region could fail open to its unreachable former
+  // primary although the new primary is healthy elsewhere.
   const judged = candidatesOf(known.placement.regions, {
     rules: at.rules,
     among: tags.length === 0 ? named : undefined,
-    // Tags matter only for demotion. Without them, callers with different tags share one judgement of a large app.
+    // Tags matter here only for demotion. Omitting them lets callers with different tags share one cached evaluation.
     tags: hasUnconfirmed(known.placement.regions) ? tags : undefined,
     seed: nearest?.seed,
   });
@@ -101,10 +108,11 @@ export function callerList(known: Known, question: Question, at: Viewpoint): Cal
   const isPlain = regions.filter(({ seats }) => seats > 0).length <= 1 && regions.every(weighsTheSame);
   const endpoints = nearest === undefined ? byRank(regions, isPlain, question) : nearestUsed(regions, nearest);
   const gap = gapIn(known, named, at);
-  // Without routers, proxies must still leave an app's last machine when it stops or is drained.
+  // Even while no router is reachable, proxies must stop using an app's last machine when it stops or is drained.
   const mayBeEmpty = gap === undefined || (gap === "unnamed" && known.hasLastWord === true);
   const lacks = lacksOf(known.placement, judged, endpoints, question, at);
-  // A tag that selects nothing of a serving app is no guess: callers must leave a former primary, whatever a silent region has.
+  // If the app is serving but no machine has the tag, the list is empty rather than unknown. Callers must stop using a
+  // former primary, whatever an unreachable region may have.
   const serves = [...judged].some(([region, all]) => (named?.includes(region) ?? true) && all.some(isListable));
   const isUnknown =
     result === "unknown" || (!mayBeEmpty && !serves) || (lacks.length > 0 && !endpoints.some(isPassing));
@@ -120,15 +128,16 @@ export function callerList(known: Known, question: Question, at: Viewpoint): Cal
   };
 }
 
-/** The placement with the list of a caller who selects nothing else. */
+/** Adds the endpoint list to a placement, for a caller that selects only by location and region. */
 export function withEndpoints(known: Known, question: Pick<Question, "near" | "regions">, at: Viewpoint): Placement {
   const { endpoints } = callerList(known, question, at);
   return endpoints === undefined ? known.placement : { ...known.placement, endpoints };
 }
 
 /**
- * Merges the regions' answers in any order, and lists their endpoints. The plan has ordered the regions for its caller. It returns
- * `earlier` itself, a placement for the same question, if nothing has changed since. The caller can then keep what it has made of it.
+ * Merges the regions' responses, which may be in any order, and lists their endpoints in the plan's order of regions.
+ * `earlier` is a previous result for the same request. If nothing has changed, that same object is returned, so that
+ * the caller can reuse whatever it has derived from it.
  */
 export function mergeAnswers(plan: Plan, answers: readonly RegionAnswer[], now: Now, earlier?: Placement): Placement {
   const placement = mergeRegions(plan, answers, now);
@@ -162,7 +171,7 @@ function inOrder(placement: Known["placement"], judged: Candidates, question: Qu
   const told = ranked.map((placed, place) => {
     const { region, out, grade, source, class: cls, nearerThan: byRouter = [] } = placed;
     const own = distances[place] ?? 0;
-    // As in the order itself, the router's round trips decide between equal distances.
+    // As when sorting, the router's round-trip times break ties between equal distances.
     const isFarther = (other: PlacedRegion, otherPlace: number): boolean =>
       own === distances[otherPlace] ? byRouter.includes(other.region) : own < (distances[otherPlace] ?? 0);
     const isUnheard = grade === "stale" || grade === "expired" || placement.missing.some((it) => it.region === region);
@@ -172,16 +181,19 @@ function inOrder(placement: Known["placement"], judged: Candidates, question: Qu
     const standing = { contact: contactIn(placed), isMinority: placed.minority === true };
     return { region, ...standing, out, isUnheard, isUncounted, nearerThan, machines: machinesOf(region) };
   });
-  // The note of a move may be all that is known of the machine's new region.
+  // A machine that has moved may be in a region that is known only from its move note.
   const noted = [...judged.keys()]
     .filter((region) => !ranked.some((it) => it.region === region))
     .map((region) => ({ region, isUnheard: true, isUncounted: false, nearerThan: [], machines: machinesOf(region) }));
-  // Of two lost regions, the one that was heard last comes first, even if it is farther.
+  // Of two lost regions, the one with the more recent contact comes first, even if it is farther away.
   const isBehind = ({ region }: Steered): number => Number(judged.get(region)?.some(isOfLostRegion) ?? false);
   return [...told, ...noted].sort((a, b) => isBehind(a) - isBehind(b));
 }
 
-/** A machine that is too old stays, unused: it still counts for the size of its region. */
+/**
+ * Filters by tags. A machine whose data is too old is kept but not used, because it still counts towards its region's
+ * capacity.
+ */
 function selectIn(region: string, all: readonly Candidate[], { tags = [], tooOld }: Question): readonly Candidate[] {
   const hasTags = ({ endpoint }: Candidate): boolean =>
     tags.every((wanted) => endpoint.tags?.some((tag) => tag.toLowerCase() === wanted) === true);
@@ -210,7 +222,7 @@ function withShares(all: readonly Steered[], question: Question, { spills = fals
 }
 
 function byRank(regions: readonly ListedRegion[], isPlain: boolean, { omitsLost }: Question): Endpoint[] {
-  // A lost region must not be all that a tag selects: its primary may have been replaced.
+  // A tag must not select only a lost region's machines, because that region's primary may have been replaced.
   const hasLost = omitsLost !== true && regions.some(({ used }) => used.length > 0);
   const lost = hasLost ? regions.flatMap((it) => it.lost) : [];
   if (isPlain) return [...regions.flatMap(({ used }) => used), ...lost];
@@ -218,7 +230,10 @@ function byRank(regions: readonly ListedRegion[], isPlain: boolean, { omitsLost 
   return [...used, ...lost.map((it) => ({ ...it, share: 0 }))];
 }
 
-/** A demoted machine keeps its place and leaves it empty, or a farther region would fill it. */
+/**
+ * Picks the nearest machines. Demoted machines count towards the limit and are then removed, so that no farther region
+ * takes their place.
+ */
 function nearestUsed(regions: readonly ListedRegion[], nearest: NonNullable<Question["nearest"]>): Endpoint[] {
   const demoted = new Set(regions.flatMap((it) => (it.used.length > 0 ? it.demoted : [])));
   if (demoted.size === 0) return nearestOf(regions, nearest);
@@ -227,13 +242,14 @@ function nearestUsed(regions: readonly ListedRegion[], nearest: NonNullable<Ques
 }
 
 /**
- * A caller that asks for the nearest machines uses all of them. So a lost region does not fill up a short list, and regions with seats take
- * turns in proportion, each agent from another start.
+ * A caller that asks for the nearest machines uses all of them, so a short list is not filled up from a lost region.
+ * Regions are picked in proportion to their capacity slots, and each agent starts at a different slot.
  */
 function nearestOf(regions: readonly ListedRegion[], { seed, count }: NonNullable<Question["nearest"]>): Endpoint[] {
   const used = regions.flatMap((it) => it.used.slice(0, count));
   const seated = regions.filter(({ seats }) => seats > 0);
   if (seated.length < 2) return used.slice(0, count);
+  // All slots of one region share an iterator, so each pick takes that region's next machine.
   const seats = seated.flatMap((it) => Array<ArrayIterator<Endpoint>>(it.seats).fill(it.used.values()));
   const start = (hash32(seed) >>> 0) / 2 ** 32;
   const drawn = seats.flatMap((_, turn) => {
@@ -243,7 +259,10 @@ function nearestOf(regions: readonly ListedRegion[], { seed, count }: NonNullabl
   return [...new Set([...drawn, ...used])].slice(0, count);
 }
 
-/** Whether a selected region that may have the app has told nothing: one that the agent can name, or only others. */
+/**
+ * Checks whether a selected region that may have the app has reported nothing. Returns `named` if the agent knows of
+ * such a region, and `unnamed` if it only cannot rule one out.
+ */
 function gapIn(
   { placement, hasPartialMap }: Known,
   named: readonly string[] | undefined,
@@ -252,7 +271,8 @@ function gapIn(
   const sourceOf = (name: string) => placement.regions.find(({ region }) => region === name)?.source;
   const hasTold = (name: string): boolean => sourceOf(name) === "region" || sourceOf(name) === "kept";
   if (named?.every(hasTold) === true) return undefined;
-  // A region that is merely in doubt makes the list incomplete. If it made it unknown, proxies of the whole fleet would keep drained machines.
+  // A region for which the index is merely unreliable makes the list incomplete, but not unknown. Otherwise, proxies in
+  // the whole fleet would keep using drained machines.
   const mayHaveApp = (name: string): boolean => sourceOf(name) === "index" || (name === at.ownRegion && !hasTold(name));
   const missing = placement.missing.map(({ region }) => region);
   const remembered = hasPartialMap === true ? placement.regions.map(({ region }) => region) : [];
@@ -261,7 +281,10 @@ function gapIn(
   return hasPartialMap === true || missing.some((name) => name.startsWith("(")) ? "unnamed" : undefined;
 }
 
-/** What the list lacks because of the question. With any of these, only a passing machine makes it an answer. */
+/**
+ * What the list is missing because of the caller's selection. If anything is, the result is `unknown` unless the list
+ * has a healthy machine.
+ */
 function lacksOf(
   { regions }: Known["placement"],
   judged: Candidates,
@@ -274,7 +297,7 @@ function lacksOf(
   // An empty list would take all servers from a proxy whose configuration has a typo.
   if (named !== undefined && !named.some(isKnown))
     return named.map((region) => ({ region, reason: "no region of this name is known here" }));
-  // A region leaves out passing machines only when it has nothing else to leave out.
+  // A truncated response can be missing healthy machines only if all the machines that it kept are usable.
   const mayLackPassing = ({ region, instances, leftOut }: PlacedRegion): boolean =>
     leftOut !== undefined &&
     (named?.includes(region) ?? true) &&

@@ -1,4 +1,7 @@
-/** An app's judged machines by region, before a caller's place and tags select among them. The work is kept for a large app. */
+/**
+ * Evaluates the health of an app's machines, and groups them by region. These are the candidates from which
+ * `callerList` selects by a client's location and tags. For a large app, the result is cached until the app changes.
+ */
 import { hash32 } from "@patina/base";
 import {
   type Endpoint,
@@ -12,7 +15,7 @@ import type { PlacedRegion } from "./merge.js";
 
 export interface Candidate extends ListedMachine {
   readonly endpoint: Endpoint;
-  /** It is older than the caller accepts. */
+  /** The machine's data is older than the caller's `max_age`. */
   readonly isTooOld?: true;
 }
 
@@ -20,15 +23,18 @@ export type Candidates = ReadonlyMap<string, readonly Candidate[]>;
 
 export interface Judging {
   readonly rules: EndpointRules;
-  /** Only these regions are judged, so their silent machines are the last resort whatever the others have. Default: all. */
+  /**
+   * Evaluates only these regions, which then fail open even if another region has healthy machines. Defaults to all
+   * regions.
+   */
   readonly among: readonly string[] | undefined;
-  /** The caller's tags, since an unconfirmed machine yields only to one that has them. Default: none. */
+  /** The caller's tags, if any. An unconfirmed machine is demoted only in favour of machines that have them. */
   readonly tags?: readonly string[] | undefined;
-  /** Shuffles each region's machines, always in the same way. Default: they are sorted by id. */
+  /** Shuffles each region's machines deterministically. Without a seed, they are sorted by id. */
   readonly seed: string | undefined;
 }
 
-/** A smaller app is judged again for each question, and so are the further ways to judge a large one. */
+/** Only apps with at least `machinesMin` machines are cached, each for at most `waysMax` different sets of options. */
 const KEPT = { machinesMin: 200, waysMax: 8 };
 const kept = new WeakMap<readonly PlacedRegion[], Map<string, Candidates>>();
 

@@ -1,26 +1,35 @@
-/** Limits of age, effort and size for one resolution. */
+/**
+ * The settings with which a router resolves an app. They say how old a region's heartbeat may be, how many regions one
+ * lookup asks, and how many machines it returns.
+ */
 import { assert } from "@patina/base";
 import { defaultEndpointRules, type EndpointRules } from "@patina/endpoints";
 
 export interface RouterConfig {
   /**
-   * Three heartbeats. A region heard from within this time is fresh: an app missing from its part of the map is really absent.
+   * A region is fresh if its last heartbeat is at most this old, which is three heartbeat intervals. If the index does
+   * not list an app for a fresh region, the app really is absent there.
    */
   readonly freshMs: number;
   /**
-   * An older region is expired: still served, but ranked last. The time is long, since ranking a good region last costs more
-   * than keeping a lost one.
+   * A region with an older heartbeat is expired: it is still served, but ranked last. The time is long, because ranking
+   * a working region last costs more than keeping a lost one.
    */
   readonly staleMs: number;
-  /** A heartbeat dated further ahead than this counts as this old, since its clock is wrong. */
+  /**
+   * A heartbeat dated further ahead than this comes from a wrong clock. The time by which it is ahead counts as its
+   * age.
+   */
   readonly clockSkewMaxMs: number;
-  /** Indexed regions to ask. For the rest the index answers. */
+  /**
+   * The most regions to ask among those that the index lists for the app. The rest are described from the index alone.
+   */
   readonly candidatesMax: number;
-  /** Regions to ask without a route in the index. The rest is reported as missing. */
+  /** The most regions to ask although the index does not list them for the app. The rest are reported as missing. */
   readonly probesMax: number;
-  /** Instances per region. The rest is cut, with a note. */
+  /** The most machines returned per region. The response says how many were left out. */
   readonly instancesMax: number;
-  /** How long a silent region keeps its last known machines. Longer than most outages of a link. */
+  /** How long an unreachable region's last known machines are kept. This is longer than most outages of a link. */
   readonly silentKeepMs: number;
   /** Which machines are endpoints. */
   readonly endpointRules: EndpointRules;

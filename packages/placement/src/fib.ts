@@ -1,7 +1,8 @@
 /**
- * The forwarding map: which regions have an app. It is built from the global tier's tables, and separate from them, so that it can keep
- * the last valid state of a row, and a lookup never waits for the disk. An app's routes are replaced as a whole, so a reader never sees
- * a mixture of old and new.
+ * A router's in-memory map from each app to the regions that run it. As in IP routing, it is called the FIB (forwarding
+ * information base), and one app's entry for one region is a route. The map is built from the global tier's tables but
+ * kept separately, so that it can retain a damaged row's last valid state, and a lookup never waits for the disk. An
+ * app's routes are replaced as a whole, so a reader never sees a mixture of old and new routes.
  */
 import { assert, PartSums } from "@patina/base";
 import { AppNames } from "./app-names.js";
@@ -11,9 +12,12 @@ import { type Route, RouteCodec } from "./route-codec.js";
 
 export type { PlacementClass, Route } from "./route-codec.js";
 
-/** Regions of one app. No fleet has so many: further routes come from damaged rows, and are left out. */
+/**
+ * The most regions per app. No fleet has this many, so further routes must come from damaged rows, and are left out.
+ */
 const ROUTES_MAX = 2000;
 const NO_ROUTES: readonly Route[] = Object.freeze([]);
+/** A scratch buffer that every call of `set` reuses. */
 const encoded = emptyBytes();
 
 interface RegionRoutes {
@@ -37,7 +41,9 @@ export class Fib {
     return this.#regions.get(region)?.apps ?? 0;
   }
 
-  /** The sums of the region's routes in `count` parts, for its border's audit. */
+  /**
+   * Checksums of the region's routes, divided into `count` parts. The region's publisher compares them with its own.
+   */
   sumsOf(region: string, count: number): number[] {
     return (this.#regions.get(region)?.sums ?? new PartSums()).folded(count);
   }
@@ -53,7 +59,9 @@ export class Fib {
       this.#count(app, route, -1);
       this.#codec.release(route);
     }
-    if ((before !== undefined) !== routes.length > 0) this.names.set(app, routes.length > 0);
+    const hadRoutes = before !== undefined;
+    const hasRoutes = routes.length > 0;
+    if (hadRoutes !== hasRoutes) this.names.set(app, hasRoutes);
   }
 
   /** The app's routes, empty for an unknown app. The returned array never changes. */

@@ -14,9 +14,9 @@ export interface RegionState {
   readonly generation: number;
   /** Unix ms by the clock of the global agent that received it. */
   readonly heartbeatMs: number;
-  /** How many apps the region has published. A map with fewer is incomplete. */
+  /** How many apps the region has published. If a router's map has fewer, the map is incomplete. */
   readonly apps: number;
-  /** The URLs of its agents, the publishing border first. */
+  /** The URLs of the region's agents, starting with its publisher. */
   readonly apis: readonly string[];
   /** The region's location, if configured. */
   readonly location?: Location;

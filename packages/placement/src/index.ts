@@ -1,7 +1,7 @@
 /**
- * Finds where an app runs. This package owns a router's map of apps, which rows the index accepts, the plan of regions to ask, the
- * merged answer, and the list that one caller gets. It must not ask a region itself or read a clock; `view` passes the answers and
- * the time.
+ * This package works out where an app runs. It holds a router's map of apps to regions, decides which rows the global
+ * index accepts, plans which regions to ask, merges their responses, and builds each client's endpoint list. It must
+ * not contact a region or read a clock: the `view` package passes in the responses and the time.
  */
 export { defaultRouterConfig, type RouterConfig } from "./config.js";
 export { defaultAdmissionConfig, Admission, type Publication, type Refusal } from "./admission/admission.js";

@@ -1,7 +1,9 @@
 /**
- * Merges the regions' answers, and the index where a region did not answer, into one placement. The region is the authority: an
- * app that it denies is removed, whatever the index says. An unreachable region is named, and shown as the index knows it, with
- * its age; other regions are not affected. `absent` requires an answer from every region that could have the app.
+ * Merges the regions' responses about one app into a placement: the regions in which the app runs, with their machines.
+ * `plan.ts` has decided which regions to ask. A region is the authority on its own apps, so if it says that it lacks
+ * the app, it is left out whatever the index says. An unreachable region is reported as missing, and is shown as last
+ * known or as the index has it, with its age. It does not affect the other regions. The result is `absent` only if
+ * every region that could have the app has responded.
  */
 import type { Now } from "@patina/base";
 import {
@@ -23,11 +25,11 @@ export type InstanceRow = Readonly<Record<string, unknown>>;
 
 /** What a region says about an app's machines, apart from its rows. */
 type Circumstances = Pick<RegionMachines, "hosts" | "moves" | "out"> & {
-  /** Further machines of the region. */
+  /** The number of machines that a size limit has left out. */
   readonly leftOut?: number;
-  /** The rows lack columns or long values. They are enough for endpoints. */
+  /** The rows lack some columns or long values, but have everything that endpoints need. */
   readonly shortened?: true;
-  /** The region's age is that of these workers' writes. Its other machines are current. */
+  /** The region's age applies only to these workers' writes. Its other machines are current. */
   readonly lateWorkers?: readonly string[];
 };
 
@@ -39,7 +41,7 @@ export type RegionAnswer =
       readonly machines: readonly InstanceRow[];
       /** 0 unless the answer is cached, or `isBehind`. */
       readonly ageMs: number;
-      /** The answering agent may lack changes of this app, and no better one could be asked. */
+      /** The responding agent may lack changes to this app, and no better agent was available. */
       readonly isBehind?: boolean;
       /** Why the region may have further machines, on any worker. */
       readonly lack?: string;
@@ -54,7 +56,10 @@ export type RegionAnswer =
     }
   | { readonly region: string; readonly outcome: "unreachable"; readonly reason: string; readonly last?: LastAnswer };
 
-/** What a region said before it fell silent. Its machines probably still run: often only the link to it is broken. */
+/**
+ * What a region reported before it became unreachable. Its machines are probably still running, because often only the
+ * link to it is broken.
+ */
 export interface LastAnswer extends Circumstances {
   readonly machines: readonly InstanceRow[];
   readonly ageMs: number;
@@ -66,14 +71,18 @@ export interface PlacedRegion extends Circumstances {
   readonly class?: PlacementClass | undefined;
   readonly grade: Grade;
   readonly ageMs: number;
+  /** Whether this comes from the region's current response, from a cached response, or from the index alone. */
   readonly source: "region" | "kept" | "index";
-  /** Empty for a region known only from the index. A silent region has its last known ones, with their age. */
+  /** Empty for a region known only from the index. For an unreachable region, these are its last known machines. */
   readonly instances: readonly InstanceRow[];
   /** Missing for a live region. */
   readonly contact?: Contact;
-  /** Less than half of its agents is left. See `AS_MINORITY`. */
+  /** Fewer than half of the region's agents are left. See `AS_MINORITY`. */
   readonly minority?: true;
-  /** Regions that rank before it, although the router finds it nearer. Its size decides how widely its traffic is divided. */
+  /**
+   * The regions that rank before this one although they are farther away. This region's size then decides how widely
+   * its traffic is spread over them.
+   */
   readonly nearerThan?: readonly string[];
   /** A remark about this part of the answer. */
   readonly note?: string;
@@ -90,11 +99,17 @@ export interface Placement {
   readonly missing: readonly Missing[];
   /** With `wait`: whether a region that holds the write has answered. Until then the placement is incomplete. */
   readonly hasWaited?: boolean;
-  /** Where to connect. Undefined if no region has told its machines, since an empty list means that none runs. */
+  /**
+   * Where to connect. Undefined if no region has reported its machines, because an empty list means that none is
+   * running.
+   */
   readonly endpoints?: readonly Endpoint[];
 }
 
-/** The index has a route that its region denies. It is sent back to the region's border, which repairs the index. */
+/**
+ * The index lists an app for a region that does not have it. The router tells the region's publisher, which repairs the
+ * index.
+ */
 export interface Correction {
   readonly app: string;
   readonly region: string;
@@ -104,14 +119,15 @@ export interface Correction {
 const SHORTENED = "its rows are too large to be told whole";
 const BEHIND = "its agents are still catching up";
 
+/** One region's contribution to a placement. It can be both listed and missing, or neither. */
 type Part = { readonly placed?: PlacedRegion; readonly missing?: Missing };
 
-/** Whether the region has told all its machines, and all of each. */
+/** Whether the region has sent all its machines, each with all its values. */
 export function isWhole({ leftOut, shortened }: PlacedRegion): boolean {
   return leftOut === undefined && shortened === undefined;
 }
 
-/** The region with at most `max` machines, the most useful ones. */
+/** Truncates the region to `max` machines, and keeps the healthy ones first. */
 export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRules): PlacedRegion {
   const instances = cutMachines(placed, max, rules);
   const leftOut = (placed.leftOut ?? 0) + placed.instances.length - instances.length;
@@ -119,18 +135,20 @@ export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRul
 }
 
 /**
- * Whether regions in doubt matter for this app: they do until a region of `asks` has a passing machine. So one region does not make every
- * list of the fleet incomplete, and no list is empty and complete while the app may have moved there.
+ * Whether to consider the regions for which the index is unreliable. They matter only while no region in `asks` has a
+ * healthy machine. As a result, one broken region does not make every list in the fleet incomplete, and yet no list is
+ * empty and complete while the app may have moved to that region.
  */
 export function needsFallback({ asks, endpointRules }: Plan, answers: readonly RegionAnswer[]): boolean {
   const told = answers.flatMap((answer): RegionMachines[] => {
-    const said = answer.outcome === "unreachable" ? answer.last : answer.outcome === "here" ? answer : undefined;
+    if (answer.outcome === "not-here") return [];
+    const said = answer.outcome === "unreachable" ? answer.last : answer;
     const { region } = answer;
     return said && asks.some((it) => it.region === region) ? [{ ...said, region, instances: said.machines }] : [];
   });
   const passes = (region: RegionMachines | undefined, row: InstanceRow): boolean =>
     region !== undefined && whyOut(region, row, endpointRules) === undefined;
-  // The first row usually decides. Only the notes of moves make it necessary to look at all.
+  // The first row usually settles the question. All rows have to be examined only if machines are moving.
   if (told.every(({ moves }) => moves === undefined))
     return !told.some((region) => region.instances.some((row) => passes(region, row)));
   const byName = new Map(told.map((it) => [it.region, it]));
@@ -161,8 +179,8 @@ export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: 
 }
 
 /**
- * Whether two complete placements for the same question say the same. Rows are compared by identity, which is quick, and a region's rows stay the
- * same objects until it sends others. So false does not prove a change.
+ * Whether two complete placements for the same request are equal. Rows are compared by identity, which is fast, because
+ * a region's rows remain the same objects until it sends new ones. A false result therefore does not prove a change.
  */
 export function isUnchanged(before: Placement, after: Placement): boolean {
   if (!before.complete || !after.complete || before.regions.length !== after.regions.length) return false;
@@ -173,7 +191,7 @@ export function isUnchanged(before: Placement, after: Placement): boolean {
   });
 }
 
-/** The routes that their regions denied, in the plan's order. */
+/** The index entries that their regions have contradicted, in the plan's order. */
 export function correctionsOf(plan: Plan, answers: readonly RegionAnswer[]): Correction[] {
   const answered = firstByRegion(answers);
   return plan.asks.flatMap((ask) => {
@@ -237,7 +255,10 @@ function saidBy(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "grade" | 
   return ageMs === 0 ? { grade: "live", source: "region" } : { grade: "fresh", source: "kept" };
 }
 
-/** Undefined if nothing is known, or if the caller does not accept its age. */
+/**
+ * Uses an unreachable region's last known machines. Returns undefined if there are none, or they are too old for the
+ * caller.
+ */
 function partFromLast(
   plan: Plan,
   ask: Ask,
@@ -260,7 +281,7 @@ function partFromLast(
   return { placed, missing: { region, reason } };
 }
 
-/** The region did not answer. The index answers for it if the caller accepts that age. */
+/** Describes a region that did not respond from its index entry, if the caller accepts that entry's age. */
 function partFromIndex(plan: Plan, ask: Ask, note: string, elapsedMs: number): Part {
   const { region, grade } = ask;
   if (ask.reason === "probe") return { missing: { region, reason: note } };
@@ -282,7 +303,7 @@ function partFromIndex(plan: Plan, ask: Ask, note: string, elapsedMs: number): P
   return { placed, missing: { region, reason: note } };
 }
 
-/** A region of the fallback is a gap until it has been asked. */
+/** A fallback region counts as missing until it has been asked. */
 function notAsked({ region, grade }: Ask): RegionAnswer {
   return { region, outcome: "unreachable", reason: `not asked, and its part of the index is ${grade}` };
 }

@@ -1,7 +1,7 @@
 /**
- * Computes how far a region is from the place that the caller wants. The great-circle distance decides if both locations are
- * known. Round trips measured by this router decide at equal distance, and when the caller names no place. They count in powers
- * of two, so that noise does not move an app's callers between regions.
+ * Orders an app's regions by how near they are to a client. The great-circle distance decides if both locations are
+ * known. The router's measured round-trip times break ties, and also decide if the client names no location. Round-trip
+ * times are rounded to powers of two, so that noise does not move an app's clients between regions.
  */
 import type { Contact } from "@patina/endpoints";
 
@@ -43,8 +43,9 @@ interface Ranked {
 }
 
 /**
- * A minority keeps its rank, and spills what it cannot carry. Readers of version 0.3.0 would send it all traffic, so it looks
- * `returning` to them.
+ * The fields that flag a region in which fewer than half of the agents are left. Such a region keeps its rank, and
+ * traffic that it cannot carry spills over. Subscribers of version 0.3.0 would send it all traffic, so it appears to
+ * them as `returning`.
  */
 export const AS_MINORITY = { contact: "returning", minority: true } as const;
 
@@ -53,7 +54,10 @@ export function contactIn({ contact, minority }: Pick<Ranked, "contact" | "minor
   return minority === true && contact === "returning" ? undefined : contact;
 }
 
-/** What counts before the distance, the gravest flaw first. The lowest rank is the best. */
+/**
+ * Ranks a region by its problems, which count before distance. Lower is better, and each problem in the list outweighs
+ * all later ones.
+ */
 export function rankOf(region: Ranked): number {
   const [{ source, class: cls }, contact] = [region, contactIn(region)];
   const flaws = [source === "index", contact === "lost", cls === "standby", contact === "returning"];

@@ -1,11 +1,14 @@
 /**
- * Decides which regions to ask about an app, in which order, and what an empty answer means.
+ * Plans a router's lookup of one app: which regions to ask, in which order, and whether an empty result proves that the
+ * app is absent. The router's map (the FIB) has a route for each region that runs the app. Where the map may be out of
+ * date, the plan also probes regions without a route.
  *
- *   FIB routes ──within `regions`──► asks, at most candidatesMax ──────► the rest: unasked, the index answers
- *   regions whose part of the map does not reach this router ──► asks, at most probesMax ──► the rest: missing
- *   other regions without a route whose part may be incomplete ──► fallback, at most probesMax ──► the rest: doubts
+ *   regions with a route, within `regions`         ──► asks, at most candidatesMax ──► the rest: unasked (index only)
+ *   regions whose updates do not reach this router ──► asks, at most probesMax     ──► the rest: missing
+ *   other regions whose routes may be incomplete   ──► fallback, at most probesMax ──► the rest: unverified
  *
- * All `asks` are asked in parallel. The `fallback` and the `doubts` count only while none of them has a passing machine.
+ * All `asks` are sent in parallel. `fallback` and `unverified` matter only if none of the `asks` finds a healthy
+ * machine.
  */
 import { type Now, rendezvous } from "@patina/base";
 import type { Contact, EndpointRules } from "@patina/endpoints";
@@ -19,11 +22,11 @@ export interface ResolveOptions {
   readonly near?: Near;
   /** Only these regions. Others that have the app are named in `missing`, so the app never seems absent. */
   readonly regions?: readonly string[];
-  /** Refuses older data, in ms, from regions and the index, and allows cached answers up to this age. */
+  /** Rejects older data from regions and the index, and allows cached responses up to this age. */
   readonly maxAgeMs?: number;
-  /** Only answers that a region gives now. */
+  /** Accepts only responses that regions give now, and nothing from a cache or the index. */
   readonly requireLive?: boolean;
-  /** Asks every region, and each answers once it holds this write, since the index may not know the app yet. */
+  /** A write that the response must include. Every region is asked, because the index may not list the app yet. */
   readonly wait?: Token;
 }
 
@@ -38,34 +41,38 @@ export interface RouterView {
   readonly regions: ReadonlyMap<string, RegionState>;
   /** True after the first synchronization with the global tier. Before that, an empty map means nothing. */
   readonly complete: boolean;
-  /** Regions that may publish. One without any heartbeat counts as a gap. */
+  /** The regions that may publish. If one has never sent a heartbeat, it counts as missing. */
   readonly expected?: readonly string[];
   /** Round trips measured by this router. */
   readonly rttMs?: (region: string) => number | undefined;
   /** Undefined for a region that this router counts as live. */
   readonly contactOf?: (region: string) => Contact | undefined;
-  /** True for a live region of which less than half of the agents is left. */
+  /** True for a live region in which fewer than half of the agents are left. */
   readonly isMinority?: (region: string) => boolean;
   /** True for a region whose entries in the index may be outdated, whatever its heartbeats say. */
   readonly isDoubted?: (region: string) => boolean;
-  /** Regions that answer this router, although its stale index lacks their heartbeats. Any app may have begun there. */
+  /**
+   * Regions that respond to this router, although its stale index lacks their heartbeats. Any app may have started
+   * there.
+   */
   readonly unheard?: readonly string[];
 }
 
+/** A planned request to one region, with what the router already knows about that region. */
 export interface Ask {
   readonly region: string;
-  /** A region without any is not asked. */
+  /** The URLs of the region's agents. If there are none, the region is not asked. */
   readonly apis: readonly string[];
   readonly grade: Exclude<Grade, "live">;
   readonly ageMs: number;
   /** The class from the index; undefined for a region without a route. */
   readonly class: PlacementClass | undefined;
-  /** An answer of an older generation was rolled back, and is ignored. */
+  /** A response from an older generation is ignored, because a restore has replaced that data. */
   readonly generation: number;
   readonly reason: "index" | "probe";
   readonly contact?: Contact | undefined;
   readonly isMinority?: boolean;
-  /** For a region that is lost or on standby: those that rank before it, although it is nearer. */
+  /** For a region that is lost or on standby, the regions that rank before it although they are farther away. */
   readonly nearerThan?: readonly string[];
 }
 
@@ -80,9 +87,11 @@ export interface Plan {
   readonly regions: readonly string[] | undefined;
   /** In order of preference. */
   readonly asks: readonly Ask[];
-  /** Asked only if none of `asks` has a passing machine. */
+  /** These regions are asked only if none of `asks` has a healthy machine. */
   readonly fallback: readonly Ask[];
-  /** Further regions in doubt, which cannot be asked. They are missing whenever the fallback is needed. */
+  /**
+   * Further regions that may have the app, but cannot be asked. They count as missing whenever the fallback is needed.
+   */
   readonly doubts: readonly Missing[];
   /** Regions of the index that are not asked, with the reason. */
   readonly unasked: readonly { readonly ask: Ask; readonly note: string }[];
@@ -97,7 +106,7 @@ export interface Plan {
   readonly wait: Token | undefined;
   readonly instancesMax: number;
   readonly endpointRules: EndpointRules;
-  /** By the monotonic clock. Ages grow from here. */
+  /** When the plan was made, by the monotonic clock. Its ages are as of this time. */
   readonly plannedMs: number;
 }
 
@@ -152,8 +161,9 @@ function unprobed(unasked: Plan["unasked"]): Missing[] {
 }
 
 /**
- * Regions without a route that could still have the app: silent and doubted ones, those that published more apps than the map has of them,
- * and all regions while the map is incomplete.
+ * The regions that have no route but could still have the app. These are regions whose heartbeats are overdue, whose
+ * index entries may be outdated, or that have published more apps than the map holds. While the map is incomplete, all
+ * regions qualify.
  */
 function doubtfulRegions(
   view: RouterView,
@@ -172,7 +182,10 @@ function doubtfulRegions(
     });
 }
 
-/** After its loss the index fills up region by region, and a region's own row may arrive before its apps. */
+/**
+ * Whether the map lacks some of the region's apps. When a lost index is refilled, a region's heartbeat may arrive
+ * before its apps.
+ */
 export function isPartial({ fib, regions }: RouterView, region: string): boolean {
   return fib.appsIn(region) < (regions.get(region)?.apps ?? 0);
 }
@@ -214,8 +227,9 @@ function divide(ordered: readonly Ask[], asksMax: number): Pick<Plan, "asks" | "
 }
 
 /**
- * Sorts by rank, distance and speed; then differently for each app, but always the same way. A heartbeat's age has no say: after a
- * router's restart the first heartbeat to arrive would win, and `contact` says whether a region answers.
+ * Sorts by rank, distance and round-trip time, and breaks ties by a hash of the app's name. The age of a heartbeat is
+ * ignored, because after a router's restart the first heartbeat to arrive would win. `contact` already says whether a
+ * region is responding.
  */
 function order(view: RouterView, app: string, asks: readonly Ask[], near: Near | undefined): Ask[] {
   const locationOf = (region: string): Location | undefined => view.regions.get(region)?.location;
@@ -232,7 +246,7 @@ function order(view: RouterView, app: string, asks: readonly Ask[], near: Near |
     turns.get(ask.region) ?? 0,
   ];
   const keyed = asks.map((ask) => ({ ask, key: keyOf(ask) }));
-  // The rank says how a region is, and not where.
+  // Compare nearness without the rank, which describes a region's health rather than its location.
   const placeOf = (key: readonly number[]): number[] => key.slice(1);
   return keyed
     .sort((a, b) => compareKeys(a.key, b.key))

@@ -1,13 +1,17 @@
 /**
- * Follows which agents publish for each region. The two sides of a partition overwrite each other's heartbeat, so an agent that asks
- * may always find its own. Only a router sees every change between them.
+ * Detects, on a router, when two agents are publishing for the same region, which is a sign of a network partition. The
+ * two sides keep overwriting each other's heartbeat row, so a publisher that reads the row may always find its own
+ * heartbeat. Only a router sees the two alternate.
  */
 
-/** A longer pause between two heartbeats proves nothing about its middle. */
+/**
+ * A pause between two heartbeats counts for at most this long, because a rival may have gone unnoticed during a longer
+ * one.
+ */
 const PAUSE_COUNTED_MS_MAX = 30_000;
-/** Rivals send equally often, so neither gets in more heartbeats in a row. */
+/** Rival publishers send equally often, so neither sends more than this many heartbeats in a row. */
 const BEATS_IN_TURN_MAX = 2;
-/** A publisher that restarts hands over and takes back, which makes two changes. */
+/** The changes of publisher that prove a rivalry. A mere restart causes two: a failover, and the switch back. */
 const CHANGES_MIN = 3;
 
 /** The heartbeats that one agent has sent in a row. */
@@ -16,7 +20,7 @@ interface Run {
   readonly heardMs: number;
   readonly forMs: number;
   readonly beats: number;
-  /** The publisher before, and how often the two have changed places. */
+  /** The previous publisher. `changes` counts how often the two have alternated. */
   readonly former: string | undefined;
   readonly changes: number;
 }
@@ -24,7 +28,7 @@ interface Run {
 export interface Publishing {
   /** For how long the router has heard only the present publisher. */
   readonly solePublisherMs: number;
-  /** An agent that takes turns with it. */
+  /** The URL of an agent whose heartbeats alternate with the present publisher's. */
   readonly rival?: string;
 }
 
@@ -32,8 +36,8 @@ export class Publishers {
   readonly #runs = new Map<string, Run>();
 
   /**
-   * Call it for each heartbeat, with the time of a monotonic clock. `hearsMost` says whether this router hears most routers. If not, the
-   * other side of the region may publish at those, so no time counts.
+   * Call it for each heartbeat, with a monotonic time. `hearsMost` says whether this router can reach most routers. If
+   * it cannot, a rival may be publishing to the other routers, so the time as sole publisher is reset.
    */
   note(region: string, api: string | undefined, heardMs: number, hearsMost = true): void {
     const run = this.#runs.get(region);

@@ -1,6 +1,7 @@
 /**
- * Writes a route in nine bytes, or ten in a fleet with more than 64 regions: the number of its region, class and generation, which
- * millions of routes share, and its stamp.
+ * Encodes the routes in a router's map, each of which says that one region runs an app. Millions of routes share a few
+ * combinations of region, class and generation, so each combination (a "kind") gets a number. A route is stored as that
+ * number and its timestamp, which takes nine bytes, or ten in a fleet with more than 64 regions.
  */
 import { type Hlc, must } from "@patina/base";
 import { append, appendLength, type Bytes } from "./names/page.js";
@@ -16,7 +17,7 @@ export interface Route {
   readonly highWater: Hlc;
 }
 
-/** Its number is free again once no route uses it. */
+/** A reference-counted combination of region, class and generation. Its number is reused once no route has it. */
 interface Kind extends Omit<Route, "highWater"> {
   readonly number: number;
   uses: number;
@@ -25,7 +26,10 @@ interface Kind extends Omit<Route, "highWater"> {
 const STAMP_BYTES = 8;
 const stamp = new BigUint64Array(1);
 const stampBytes = new Uint8Array(stamp.buffer);
-/** A number takes as many pieces of this size as it needs, each written as a length. */
+/**
+ * A kind's number is written as digits in this base, the lowest first. Adding `MORE` to a digit says that another
+ * follows.
+ */
 const MORE = 0x4000;
 
 export class RouteCodec {
@@ -86,7 +90,7 @@ export class RouteCodec {
   }
 }
 
-/** Generations are positive. */
+/** Packs class and generation into one key. Generations are positive, so the sign can hold the class. */
 function variantOf({ class: cls, generation }: Route): number {
   return cls === "serving" ? generation : -generation;
 }

@@ -1,6 +1,7 @@
 /**
- * An agent's metrics and log lines, which it derives from the agent's inputs, effects and events. So the pure classes never count
- * or log. It must not influence a decision, or rename a metric that a release has had.
+ * This package produces an agent's Prometheus metrics and log lines. It derives them from the agent's inputs, effects
+ * and events, so that the pure state machines never have to count or log. It must not influence any decision, or rename
+ * a metric that has been released.
  */
 export { createLogger, logEvent, type Logger } from "./log.js";
 export { AgentMetrics, type CheckpointStanding, type SecurityStatus } from "./metrics.js";

@@ -1,8 +1,11 @@
-/** Prometheus metrics of an agent's load: how long requests take, and how much disk it uses. */
+/**
+ * Registers the Prometheus metrics for an agent's load. They show how long HTTP requests take, how large the database
+ * is, and how much disk space is free.
+ */
 import { stat, statfs } from "node:fs/promises";
 import { Gauge, Histogram, type Registry } from "prom-client";
 
-/** From an answer out of memory to a request that misses its deadline. */
+/** In seconds. They range from a response served from memory to a request that times out. */
 export const LATENCY_BUCKETS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 2.5, 10];
 
 /** `route` is a pattern such as `GET /v1/apps/:app/watch`, so the label has a fixed set of values. */

@@ -1,11 +1,15 @@
-/** Writes log lines to standard error. A full disk or a reader that has stopped costs lines, never the agent. */
+/**
+ * Writes an agent's log lines to standard error. If the disk is full or the log's reader has stalled, lines are
+ * dropped, so that logging never crashes the agent or fills its memory. The next line that is written reports their
+ * number as `linesLost`.
+ */
 import { printableJson } from "@patina/base";
 import { type Priority, withPriority } from "@patina/system";
 
-/** Lines that wait for a slow reader. Further ones are dropped, and counted in the next line that is written. */
+/** The most bytes that may wait for a slow reader before lines are dropped. */
 export const logLimits = { waitingBytesMax: 1 << 20 } as const;
 
-/** By pino's level, which begins each line. Lower levels are for debugging. */
+/** The syslog priority for each of pino's levels. Lower levels count as `debug`. */
 const PRIORITIES: Readonly<Record<string, Priority>> = { 30: "info", 40: "warning", 50: "error", 60: "critical" };
 
 let lost = 0;
@@ -26,5 +30,5 @@ export function writeLogLine(line: string): void {
   });
 }
 
-/** The callback of the failed write counts the line. */
+/** Keeps a write error from crashing the process. The write's own callback counts the lost line. */
 const ignore = (): void => undefined;

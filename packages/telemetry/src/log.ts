@@ -1,4 +1,7 @@
-/** Logs the events that matter to an operator, one JSON line each. Routine events are only counted. */
+/**
+ * Creates an agent's logger, and logs the membership and replication events that matter to an operator, as one JSON
+ * line each. Routine events are only counted in the metrics.
+ */
 import type { AgentEvent } from "@patina/replication";
 import { valueToJson } from "@patina/base";
 import { type Logger, pino } from "pino";
@@ -10,7 +13,7 @@ export function createLogger(level: string, name: string): Logger {
   return pino({ level, base: { name } }, { write: writeLogLine });
 }
 
-/** Why a database continues under a new origin id. */
+/** The message for each reason why a database takes a new origin id, under which it numbers its future writes. */
 const RENEWED = {
   "old-copy":
     "this database is an old copy: new versions use a new id, and the missing ones come from the other members or a restore",

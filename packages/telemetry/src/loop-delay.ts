@@ -1,10 +1,16 @@
-/** Measures how late the event loop runs timers. Each measurement wakes the process, so an idle one takes none. */
+/**
+ * Measures how late the event loop runs timers, for the metric `patina_event_loop_delay_p99_seconds`. Each sample wakes
+ * the process, so sampling stops while the agent is idle, and resumes after a busy second.
+ */
 import { createHistogram, performance } from "node:perf_hooks";
 import { everySeconds } from "@patina/system";
 
 const LOOK_EVERY_MS = 50;
 const LOOKS_PER_SECOND = 1000 / LOOK_EVERY_MS;
-/** In a second with less work than this share, no timer can have been later than two looks are apart. */
+/**
+ * A second with a lower utilisation counts as idle, because no timer can have been delayed by more than one sampling
+ * interval.
+ */
 const IDLE_BELOW = 0.05;
 
 export class LoopDelay {
@@ -29,7 +35,7 @@ export class LoopDelay {
     const { utilization, active } = performance.eventLoopUtilization(used, before);
     this.#used = used;
     if (this.#looking === undefined) {
-      // The work of an unwatched second counts as one delay, which is the worst that it can have caused.
+      // All the work of an unsampled second counts as one delay, which is the worst that it can have caused.
       this.#record(utilization < IDLE_BELOW ? 0 : active);
       for (let look = 1; look < LOOKS_PER_SECOND; look++) this.#record(0);
     }
@@ -50,6 +56,6 @@ export class LoopDelay {
   }
 
   #record(lateMs: number): void {
-    this.#micros.record(1 + Math.max(0, Math.round(lateMs * 1000))); // The histogram takes no 0.
+    this.#micros.record(1 + Math.max(0, Math.round(lateMs * 1000))); // Add 1, because the histogram rejects 0.
   }
 }

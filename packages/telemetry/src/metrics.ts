@@ -1,6 +1,7 @@
 /**
- * Prometheus metrics of one agent. Counters follow its inputs and effects; gauges are read when scraped. Labels have a fixed
- * set of values, never nodes, tables or SQL.
+ * Defines the Prometheus metrics that every agent serves, for replication, membership, checkpoints, certificates and
+ * the process. Counters are updated from the agent's inputs and effects, and gauges are read at each scrape. Labels
+ * have a fixed set of values, and never name nodes, tables or SQL, so the number of series stays bounded.
  */
 import type { Agent, AgentEvent, Effect, Input } from "@patina/replication";
 import { Counter, Gauge, Registry } from "prom-client";
@@ -31,27 +32,27 @@ export interface MetricsSources {
     readonly owners: { doubtfulCount(): number };
     readonly held: { readonly size: number; readonly missingCount: number };
   };
-  /** Undefined for plaintext. */
+  /** Undefined if the cluster runs without encryption. */
   readonly security?: { status(): SecurityStatus };
 }
 
 export interface SecurityStatus {
-  /** When this node's certificate, and the first of its authorities, expire, in Unix ms. */
+  /** When this node's certificate expires, and when the first of its CAs does, in Unix ms. */
   readonly memberExpiresMs: number;
   readonly authorityExpiresMs: number;
-  /** Key epochs. They differ during a rotation. */
+  /** The epochs of the key that encrypts datagrams, and of the newest accepted key. They differ during a rotation. */
   readonly sealingEpoch: number;
   readonly newestEpoch: number;
   /** False if the files were unusable at the last check. */
   readonly areFilesGood: boolean;
 }
 
-/** The state of the cluster's checkpoints in seconds; infinite if there is none. */
+/** The state of the cluster's checkpoints. An age is infinite if there is no such checkpoint. */
 export interface CheckpointStanding {
   readonly ageSeconds: number;
   /** How long changes have waited for a checkpoint; 0 without such changes. */
   readonly behindSeconds: number;
-  /** The age of the newest verified base. */
+  /** The age of the newest full checkpoint that passed a test restore. */
   readonly verifiedAgeSeconds: number;
   /** The duration of this agent's last test restore. */
   readonly drillSeconds: number | undefined;
@@ -125,7 +126,7 @@ export class AgentMetrics {
 
   readonly #membership: MetricsSources["membership"];
   #datagramBytes = 0;
-  /** Counters that other parts count. */
+  /** Callbacks that copy other components' counts into counters before each scrape. */
   readonly #beforeText: (() => void)[] = [];
 
   constructor(sources: MetricsSources) {
@@ -168,7 +169,7 @@ export class AgentMetrics {
     return this.registry.metrics();
   }
 
-  /** Set if an object store is configured. */
+  /** Adds the checkpoint metrics. Call it if an object store is configured. */
   watchCheckpoints(look: () => CheckpointStanding): void {
     const registers = [this.registry];
     const read = (name: string, help: string, value: (standing: CheckpointStanding) => number | undefined): void => {
@@ -216,7 +217,7 @@ export class AgentMetrics {
     this.#apiRefused.inc({ code });
   }
 
-  /** `count`: callers that an enforced access would refuse. */
+  /** `count` returns the number of clients that `api.access = enforce` would reject. */
   watchUnfitCallers(count: () => number): void {
     new Gauge({
       name: "patina_api_unfit_callers",
@@ -228,7 +229,7 @@ export class AgentMetrics {
     });
   }
 
-  /** `severities` has all faults, and `found` the present ones. */
+  /** `severities` lists every possible finding, and `found` returns the current ones. */
   watchFindings(severities: Readonly<Record<string, string>>, found: () => { has(fault: string): boolean }): void {
     new Gauge({
       name: "patina_setup_faults",

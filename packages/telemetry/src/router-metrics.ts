@@ -1,4 +1,7 @@
-/** Prometheus metrics of a router: its results, requests, and how complete its map is. */
+/**
+ * Defines the Prometheus metrics for app lookups. `RouterMetrics` covers a router's results, its requests to regions,
+ * and its map of apps. The functions at the end cover any agent's subscriptions, and the health of a region's machines.
+ */
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import { LATENCY_BUCKETS } from "./load-metrics.js";
 
@@ -51,7 +54,7 @@ export class RouterMetrics {
     );
   }
 
-  /** Regions by the age of their data. */
+  /** Adds the gauge that counts regions by the age of their last heartbeat. */
   watchRegions(count: () => Readonly<Record<"fresh" | "stale" | "expired", number>>): void {
     const help = "Regions that publish, by grade of the last heartbeat: fresh, stale or expired.";
     const registers = [this.#registry];
@@ -91,7 +94,7 @@ export interface ViewSources {
   readonly watchers: () => number;
 }
 
-/** The view of a router or a worker. The result counts an app's state that has arrived. */
+/** Adds the metrics for an agent's subscriptions. Call the returned function whenever an app's state arrives. */
 export function watchView(registry: Registry, { followed, watchers }: ViewSources): () => void {
   read(registry, "patina_followed_apps", "Apps and names that this agent follows in memory.", followed);
   read(registry, "patina_watchers", "Placement watches that are open.", watchers);
@@ -101,7 +104,7 @@ export function watchView(registry: Registry, { followed, watchers }: ViewSource
 }
 
 export interface MachineSources {
-  /** By health. Undefined at an agent that does not count them. */
+  /** The number of machines by health. Undefined unless this agent counts them for its region. */
   readonly machines: () => Readonly<Record<string, number>> | undefined;
   readonly failingApps: () => number;
 }

@@ -1,4 +1,8 @@
-/** A counter with one label, for events that happen thousands of times a second. The library would check and hash the label each time. */
+/**
+ * A cheap Prometheus counter with one label, for events that happen thousands of times a second. The metrics library
+ * validates and hashes the label on every increment, so this class counts in a plain map, and passes on the totals at
+ * each scrape.
+ */
 import { Counter, type Registry } from "prom-client";
 
 export class Tally {

@@ -1,6 +1,7 @@
 /**
- * Serves `GET /v1/apps/:app/endpoints` from the view. The first request for a URL goes through the framework and prepares its text. Later
- * ones are answered in front of it, with only the age filled in, until the app changes.
+ * Serves `GET /v1/apps/:app/endpoints` from the agent's in-memory cache of apps (the view). The first request for a URL
+ * goes through the web framework, and its response text is cached. Until the app changes, later requests take a direct
+ * route that bypasses the framework, and only fills in the current age.
  */
 import { createHash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
@@ -24,15 +25,17 @@ export interface EndpointsParts extends Omit<Viewpoint, "places"> {
   readonly onAnswered?: (result: CallerList["result"]) => void;
 }
 
+/** A cached response for one URL. */
 interface Prepared {
   readonly seen: Seen;
   readonly app: string;
   readonly result: CallerList["result"];
   readonly query: ListQuery;
-  /** What the list leaves out for its age. */
+  /** What the list omits because it is older than `max_age`. */
   readonly tooOld: readonly TooOld[];
-  /** The regions whose age counts, and those of them whose late workers do not. */
+  /** The regions that count towards the list's age, or undefined for all. */
   readonly regions: readonly string[] | undefined;
+  /** The regions whose late workers were omitted, and so do not count towards the age. */
   readonly withoutLate: readonly string[];
   /** The text up to the age, which comes last. */
   readonly head: string;
@@ -40,13 +43,13 @@ interface Prepared {
   readonly etag: string;
 }
 
-/** Prepared texts. Those that were used longest ago are dropped, and prepared again. */
+/** The size of the response cache, which drops the least recently used entries. */
 const PREPARED_BYTES_MAX = 32 << 20;
-/** An entry also keeps its key, and an outdated one its machines. */
+/** An allowance for each entry's overhead. An entry also retains its key and, once outdated, its machines. */
 const ENTRY_BYTES = 300;
 const AGE_HEADER = "Patina-Age-Ms";
 
-/** Returns the direct route. */
+/** Adds the route to the framework, and returns the direct route that serves cached responses. */
 export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute {
   const { onAnswered } = parts;
   const byUrl = new LRUCache<string, Prepared>({
@@ -59,7 +62,7 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     const query = listQuery(searchParams);
     const seen = await seenFor(parts, c.req.param("app"), query);
     const prepared = prepare(seen, query, parts);
-    // Any number of unknown names would otherwise displace the texts of apps.
+    // Only existing apps are cached, because lookups of unknown names could otherwise displace them.
     if (prepared.result === "found") byUrl.set(pathname + search, prepared);
     const { status, json, headers = [] } = answerOf(prepared, monotonicMs(), c.req.header("if-none-match"));
     onAnswered?.(status === PLACEMENT_STATUS.unknown ? "unknown" : prepared.result);
@@ -77,14 +80,18 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     const nowMs = monotonicMs();
     if (!prepared.seen.isCurrent(nowMs) || leavesOutTooMuch(prepared, nowMs)) return void byUrl.delete(url);
     const answer = answerOf(prepared, nowMs, ifNoneMatch(request));
-    // The list has become too old, but some of its regions may still be young enough.
+    // The list now exceeds `max_age`. Let the normal route rebuild it, because some regions may still be recent enough.
     if (answer.status === PLACEMENT_STATUS.unknown) return undefined;
     onAnswered?.(prepared.result);
     return answer;
   };
 }
 
-/** A question about the own region follows nothing far, unless only the other regions can tell whether the app exists, or a tag's last resort. */
+/**
+ * A request for only the worker's own region normally needs no subscription to other regions. It does if the app is not
+ * found here, or if it selects tags while no local machine is healthy, because the other regions then decide whether to
+ * fail open.
+ */
 async function seenFor(
   { view, ownRegion, rules }: EndpointsParts,
   app: string,
@@ -103,9 +110,9 @@ function prepare(seen: Seen, query: ListQuery, { view, rules, ownRegion, seed }:
   const list = callerList(seen, { ...query, nearest, tooOld }, { rules, ownRegion, places: view.regions });
   const { app, result, complete, endpoints, missing } = list;
   const body = JSON.stringify({ app, result, complete, endpoints, ...(missing.length > 0 && { missing }) });
-  // Joined, since a string that is made of parts keeps them all.
+  // `join` creates a flat string, whereas a concatenation would keep its source strings in memory.
   const head = [body.slice(0, -1), ',"ageMs":'].join("");
-  // Weak, since the age differs. Equal lists have equal tags at every agent, whatever the reasons for missing regions.
+  // The ETag is weak because the age varies. It ignores `missing`, so that equal lists have equal ETags at every agent.
   const hash = createHash("sha1")
     .update(JSON.stringify([complete, endpoints]))
     .digest("base64url");
@@ -113,7 +120,10 @@ function prepare(seen: Seen, query: ListQuery, { view, rules, ownRegion, seed }:
   return { seen, app, result, query, tooOld, ...ageingOf(list, query, tooOld), ...texts };
 }
 
-/** A list is as old as the parts that it is made of. A refusal states the age of all that was asked for. */
+/**
+ * Chooses the regions that determine a list's age: those that contribute to it or, if it is empty or unknown, all that
+ * were requested.
+ */
 function ageingOf(
   { endpoints, regions }: CallerList,
   query: ListQuery,
@@ -127,7 +137,7 @@ function ageingOf(
   return { regions: listed, withoutLate };
 }
 
-/** A link that was slow for a moment becomes young again without any change of the app. */
+/** Whether what `max_age` excluded has changed. A briefly slow link recovers without any change to the app. */
 function leavesOutTooMuch({ seen, query, tooOld }: Prepared, nowMs: number): boolean {
   return tooOld.length > 0 && !isDeepStrictEqual(tooOld, seen.tooOld(nowMs, query.maxAgeMs, query.regions));
 }

@@ -1,6 +1,7 @@
 /**
- * Connects a view to the world, in both tiers: its links over WebSockets, and the routes that format it. It parses questions and
- * encodes answers, and must not decide which machines a caller gets.
+ * This package does the I/O for the `view` package, which caches apps on routers and workers. It carries the links
+ * between agents over WebSockets, and serves the HTTP routes for endpoints, traffic shares and watches. It only parses
+ * requests and encodes responses, and must not decide which machines a client gets.
  */
 export { addEndpointsRoute } from "./endpoints-route.js";
 export { requestAny } from "./links/any-agent.js";

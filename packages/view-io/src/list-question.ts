@@ -1,4 +1,7 @@
-/** Reads what a caller selects of an app's list, for `/endpoints`, `/shares` and watches alike. */
+/**
+ * Parses the query parameters with which a client filters and orders an app's endpoint list, such as `tag`, `regions`
+ * and `near`. `/endpoints`, `/shares` and watches all use it, so that the parameters mean the same everywhere.
+ */
 import { AppError } from "@patina/base";
 import type { Question } from "@patina/placement";
 import { resolveOptions } from "./resolve-options.js";
@@ -12,7 +15,10 @@ export interface ListQuery extends Pick<Question, "near"> {
 
 const PARAMETERS = ["near", "regions", "max_age", "tag", "nearest"];
 
-/** Throws `bad-request`. A misspelt filter is refused, since ignoring it would send traffic to the wrong machines. */
+/**
+ * Throws `bad-request`. An unknown parameter is rejected, because ignoring a misspelt filter would send traffic to the
+ * wrong machines.
+ */
 export function listQuery(parameters: URLSearchParams, known: readonly string[] = PARAMETERS): ListQuery {
   const stranger = [...parameters.keys()].find((name) => !known.includes(name));
   if (stranger !== undefined)
@@ -29,7 +35,7 @@ export function listQuery(parameters: URLSearchParams, known: readonly string[] 
 
 export type WatchQuestion = Pick<Question, "near" | "regions" | "tags">;
 
-/** Throws `bad-request`. Released agents ignore other parameters of a watch, so these still do. */
+/** Parses a watch's selection. Other parameters are ignored, as they were in earlier releases. Throws `bad-request`. */
 export function watchQuestion(parameters: URLSearchParams): WatchQuestion {
   const selecting = [...parameters].filter(([name]) => ["near", "regions", "tag"].includes(name));
   const { near, regions, tags } = listQuery(new URLSearchParams(selecting));

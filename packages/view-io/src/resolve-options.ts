@@ -1,8 +1,11 @@
-/** Parses the query parameters of `/v1/apps/:app/placement`, most of which `/endpoints` shares. */
+/**
+ * Parses the query parameters of `/v1/apps/:app/placement`, the route that says where an app runs. `/endpoints` shares
+ * most of these parameters, and the mapping from a lookup's result to its HTTP status.
+ */
 import { AppError } from "@patina/base";
 import type { Near, Placement, ResolveOptions, Token } from "@patina/placement";
 
-/** Certain absence is 404. Uncertainty is 503, because a retry may help. */
+/** An app that is known not to exist gets 404. An unknown result gets 503, because a retry may help. */
 export const PLACEMENT_STATUS = { found: 200, absent: 404, unknown: 503 } as const satisfies Record<
   Placement["result"],
   number

@@ -1,4 +1,7 @@
-/** `View.settled` for callers that await. */
+/**
+ * Looks up an app in the agent's cache, and resolves once its regions have sent their initial state or the wait has
+ * timed out. It wraps the callback of `View.settled` in a promise, for HTTP handlers.
+ */
 import type { Need, Seen, View } from "@patina/view";
 
 export async function settled(view: View, app: string, need?: Need): Promise<Seen> {

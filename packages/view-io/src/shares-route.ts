@@ -1,4 +1,7 @@
-/** Serves `GET /v1/apps/:app/shares`: how this agent divides a caller's traffic, and why. */
+/**
+ * Serves `GET /v1/apps/:app/shares`, which shows how this agent splits a client's traffic between an app's regions and
+ * machines. Each region's share comes with its reason, which `patina apps explain` prints.
+ */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
 import { SHARE_TEXTS, WEIGHTS } from "@patina/endpoints";
@@ -27,6 +30,7 @@ export function addSharesRoute(
     const all = regions
       .flatMap((it) => (it.seats > 0 ? machineShares(it) : []))
       .map(({ id, region, weight = WEIGHTS.usual, share }) => ({ id, region, weight, share }));
+    // The list is truncated, so it starts with one example of each combination of region and weight.
     const oneOfEach = new Map(all.map((it) => [`${it.region} ${it.weight}`, it]));
     const texts = tags.length === 0 ? SHARE_TEXTS : { ...SHARE_TEXTS, "none-passes": NONE_TAGGED };
     return {

@@ -1,4 +1,7 @@
-/** The real time and timers for links and views. */
+/**
+ * The real implementation of the `Clock` through which the `view` package reads the time and sets timers. Tests and
+ * simulations use a virtual clock instead. Its timeouts do not keep the process running.
+ */
 import { monotonicMs, systemNow } from "@patina/system";
 import type { Clock } from "@patina/view";
 

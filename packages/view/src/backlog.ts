@@ -1,6 +1,7 @@
 /**
- * Works off a set of apps in slices, so that a flood of changes holds up no answer. An app that changes again before its turn is
- * handled once, so a slow reader gets the latest state instead of a queue.
+ * A queue of changed apps that is processed in short time slices, so that a flood of changes does not block requests.
+ * An app that changes again while it is queued is processed only once, so a slow subscriber gets its latest state
+ * rather than every intermediate one. A round is one pass over the apps that were queued when it began.
  */
 import type { Cancel, Clock } from "./clock.js";
 
@@ -8,14 +9,15 @@ export interface BacklogOptions {
   readonly clock: Clock;
   /** `sinceMs` is when the app was added. */
   readonly work: (app: string, sinceMs: number) => void;
-  /** Whether it rests between rounds. A lone change is still handled at once. */
+  /** Whether to pause between rounds. An isolated change is still processed immediately. */
   readonly rests?: boolean;
 }
 
 const SLICE_MS = 5;
 /**
- * After a round it rests this many times as long as it has worked, within these bounds. A deploy thus sends few states. A change passes
- * up to three backlogs, and on a starved host each of them rests for the longest time.
+ * The pause after a round is this multiple of the round's work, within the bounds below, so a deployment sends few
+ * intermediate states. A change passes through up to three backlogs, and on an overloaded host each of them pauses for
+ * the maximum.
  */
 const REST_FACTOR = 4;
 const REST_MIN_MS = 10;
@@ -56,7 +58,7 @@ export class Backlog {
     return this.#sinceMs.delete(app);
   }
 
-  /** The same, but returns since when it has waited. */
+  /** Like `delete`, but returns when the app was queued. */
   take(app: string): number | undefined {
     const sinceMs = this.#sinceMs.get(app);
     this.#sinceMs.delete(app);

@@ -1,41 +1,69 @@
-/** Times and limits of links and views. */
+/**
+ * The timeouts and limits of links and views. A link is the connection over which a router subscribes to apps in a
+ * region, or a worker subscribes at a router. It reads from one agent, its primary, and switches to another if that
+ * agent fails. A view is an agent's in-memory cache of the apps that it subscribes to.
+ */
 
 export interface LinkConfig {
-  /** While a link follows apps, it asks this often whether its agent has sent every change. */
+  /** While a link has subscriptions, it asks this often whether its primary has sent every change. */
   readonly pingEveryMs: number;
-  /** The same while it follows none. Undefined: the link closes until it is needed again. */
+  /** The same interval for a link without subscriptions. If undefined, an idle link closes until it is needed again. */
   readonly idlePingEveryMs: number | undefined;
-  /** An agent that is silent for this long is left for an agent that answers. Leaving costs reading all followed apps again. */
+  /**
+   * If the primary has not responded for this long, the link switches to an agent that does respond. A switch means
+   * reading all subscribed apps again.
+   */
   readonly leaveAfterMs: number;
   /** If no agent answers for this long, the link has failed. Connections that are refused fail it at once. */
   readonly failAfterMs: number;
-  /** A connection that owes an answer for this long is closed. */
+  /** A connection is closed if a request has gone unanswered for this long. */
   readonly closeAfterMs: number;
-  /** The deadline of one question, with all its agents. */
+  /** The deadline for one request, including all attempts. */
   readonly askTimeoutMs: number;
-  /** Agents that get one question, each once. */
+  /** The most agents to which one request is sent, once each. */
   readonly attemptsMax: number;
-  /** Apps in one question. Further ones go into the next. */
+  /** The most apps in one request. Further apps go into another request. */
   readonly askAppsMax: number;
-  /** How long to wait for an agent before another one is asked as well, until round trips are known; and the least such time. */
+  /**
+   * How long to wait for an agent before also asking another ("hedging"), until round-trip times have been measured.
+   */
   readonly hedgeMs: number;
+  /** The shortest wait before hedging. */
   readonly hedgeMinMs: number;
-  /** The pause before an agent is called again, doubled with each failure. A caller's question needs only the shortest. */
+  /**
+   * The pause before reconnecting to an agent, which doubles with each failure. A client's request needs only the
+   * minimum.
+   */
   readonly redialMinMs: number;
   readonly redialMaxMs: number;
-  /** Apps that are requested from a new agent and have not arrived. The rest waits, so that a first question can overtake it. */
+  /**
+   * The most apps that are requested from a new primary at a time. The rest wait, so that a client's first lookup can
+   * overtake them.
+   */
   readonly resumingMax: number;
-  /** An agent that has been cut off from others for this long is compared with another agent, and then again this often. */
+  /**
+   * A primary that has been isolated or stale for this long is compared with another agent, and then again at this
+   * interval.
+   */
   readonly compareEveryMs: number;
-  /** The index may learn of a restored region before the link reaches it. The replaced generation's machines bridge this time. */
+  /**
+   * How long the machines from before a restore stay listed. The index may learn of a restored region before the link
+   * reaches it.
+   */
   readonly handoverMs: number;
-  /** A region that is not heard for this long is lost, and ranks behind live ones. A restart of its agents takes less. */
+  /**
+   * A region without contact for this long is lost, and ranks behind live regions. A restart of its agents takes less
+   * time.
+   */
   readonly lostAfterMs: number;
-  /** It comes first again after this time of unbroken contact, so that a flapping link does not move traffic back and forth. */
+  /**
+   * A lost region regains its rank after this much unbroken contact, so that a flapping link does not move traffic back
+   * and forth.
+   */
   readonly returnAfterMs: number;
 }
 
-/** With these times, a change shows within two seconds although the followed agent freezes. */
+/** With these times, a change becomes visible within two seconds even if the primary freezes. */
 export const defaultLinkConfig: LinkConfig = {
   pingEveryMs: 300,
   idlePingEveryMs: 2000,
@@ -56,18 +84,25 @@ export const defaultLinkConfig: LinkConfig = {
   returnAfterMs: 60_000,
 };
 
-/** A router has thousands of workers, so they ask less often, and only while they follow apps. */
+/**
+ * For a worker's link to the routers. A router has thousands of workers, so they ask less often, and only while they
+ * have subscriptions.
+ */
 export const routerLinkConfig: LinkConfig = {
   ...defaultLinkConfig,
   pingEveryMs: 500,
   idlePingEveryMs: undefined,
   askTimeoutMs: 1500,
-  // By then every router has noticed a dead region, so its death does not move all workers. And a worker leaves a router
-  // with a broken link before that router calls the region lost.
+  // This is long enough for every router to notice a dead region, so its death does not make all workers switch
+  // routers. It is short enough for a worker to leave a router with a broken link before that router declares the
+  // region lost.
   compareEveryMs: 6000,
 };
 
-/** For a stale worker's link to its own region. It asks without any app, and routers of earlier releases refuse it every time. */
+/**
+ * For the link over which a stale worker reads its own region through a router. It pings even without subscriptions,
+ * and reconnects slowly because routers of earlier releases reject it every time.
+ */
 export const borrowingLinkConfig: Partial<LinkConfig> = {
   idlePingEveryMs: 1000,
   compareEveryMs: 2000,
@@ -75,24 +110,33 @@ export const borrowingLinkConfig: Partial<LinkConfig> = {
 };
 
 export interface ViewConfig {
-  /** Followed apps. Beyond this, the apps that were asked for longest ago are dropped. */
+  /** The most subscribed apps. Beyond this, the least recently requested apps are dropped. */
   readonly appsMax: number;
-  /** The same for their machines. */
+  /** The same limit for the total number of machines. */
   readonly machinesMax: number;
-  /** Names that no region is known to have. They have a limit of their own, so that they never displace an app. */
+  /**
+   * The most cached names that no region is known to have. They have their own limit, so that they never displace an
+   * app.
+   */
   readonly unknownNamesMax: number;
-  /** An app that nobody asks for is dropped after this time; an unknown name sooner. */
+  /** An app is dropped after this long without a request. An unknown name is dropped after `unknownIdleMs`. */
   readonly idleMs: number;
   readonly unknownIdleMs: number;
-  /** How long the first answer about an app waits for its regions. A worker waits twice as long for its router. */
+  /** How long the first lookup of an app waits for its regions. A worker waits twice as long for its router. */
   readonly firstWordMs: number;
-  /** Questions that wait for a first answer or for a region. Further ones are refused with `too-many`. */
+  /** The most requests that may wait for a region at once. Further requests are rejected with `too-many`. */
   readonly waitingMax: number;
-  /** Machines of one app in one region. Started ones come first. */
+  /** The most machines of one app in one region. Started machines are kept first. */
   readonly appMachinesMax: number;
-  /** A worker that is stale for so long takes its region from a router. By then the other half of an even split knows that it is stale, too. */
+  /**
+   * A worker whose replica has been stale for this long reads its own region through a router. By then, the other half
+   * of an evenly split region knows that it is stale too.
+   */
   readonly borrowAfterMs: number;
-  /** What it has taken stays up to this age without a current router, so that a router's restart brings no deleted machine back. */
+  /**
+   * If no router has current data, the relayed apps are kept up to this age, so that a router's restart does not bring
+   * deleted machines back.
+   */
   readonly borrowedKeepMs: number;
 }
 

@@ -1,31 +1,41 @@
-/** One app that the view follows for one need: its present `Seen`, and who waits for its changes. */
+/**
+ * One entry of the view, an agent's in-memory cache of subscribed apps. There is an entry for each app and level of
+ * detail (`Need`). It holds the app's current snapshot and the listeners that wait for changes. A change only
+ * invalidates the snapshot, and the next request builds a new one.
+ */
 import { callerList } from "@patina/placement";
 import { type Composed, type Keeper, type Need, Seen, type ViewSource } from "./seen.js";
 import { machineCount } from "./wire/parts.js";
 
-/** Comparing two states of a smaller app takes longer than formatting it again. */
+/**
+ * Only an app of at least this size reuses its snapshot after an irrelevant change. For a smaller app, comparing two
+ * snapshots takes longer than formatting the response again.
+ */
 const RENEWED_MACHINES_MIN = 32;
 
 /**
- * Judging and formatting a large app takes so long that callers who poll it could take all of an agent's time. So they get one state for
- * this long for each machine, with its true age. That is a quarter of a second at 10,000.
+ * Evaluating and formatting a large app takes so long that polling clients could use all of an agent's time. Its
+ * snapshot is therefore pinned for `msEach` per machine, and served with its true age. At 10,000 machines, that is a
+ * quarter of a second.
  */
 const POLLED = { machinesMin: 1000, msEach: 0.025, msMax: 500 };
 
 export class Entry implements Keeper {
   readonly app: string;
   readonly need: Need;
+  /** When a client last requested the app. */
   askedMs: number;
   /** An entry with listeners is never dropped. */
   listeners: Set<() => void> | undefined;
+  /** Some region is known to have the app. */
   isKnown = false;
-  /** Undefined once the app has changed. */
+  /** The current snapshot, or undefined if the app has changed since it was built. */
   seen: Seen | undefined;
-  /** The state before that change, if it may turn out to be the same. */
+  /** The invalidated snapshot, kept in case the change turns out not to affect it. */
   #outdated: Seen | undefined;
   #polled: { readonly seen: Seen; readonly untilMs: number } | undefined;
   #regions: ViewSource["regions"] | undefined;
-  /** It has had an answer. From then on, an app with endpoints no longer waits for a further region. */
+  /** A snapshot has been ready before. From then on, an app with endpoints does not wait for an additional region. */
   #hasSettled = false;
   #dependents: Keeper["dependents"] | undefined;
   readonly #refresh: (entry: Entry) => void;
@@ -52,7 +62,7 @@ export class Entry implements Keeper {
     return (this.#dependents ??= new Set());
   }
 
-  /** The state that callers who poll still get, whatever has changed since. */
+  /** The snapshot that polling clients still get, whatever has changed since. */
   resting(nowMs: number): Seen | undefined {
     if (this.#polled !== undefined && nowMs >= this.#polled.untilMs) this.#polled = undefined;
     return this.#polled?.seen;
@@ -69,7 +79,8 @@ export class Entry implements Keeper {
 
   compose(source: ViewSource, nowMs: number): Seen {
     const composed = source.compose(this.app, this.need);
-    // Texts also depend on where the regions lie.
+    // Cached responses also depend on the regions' locations, so the old snapshot is reusable only if those are the
+    // same.
     const outdated = this.#regions === source.regions ? this.#outdated : undefined;
     this.#regions = source.regions;
     const isServing = (known: Composed): boolean =>

@@ -1,6 +1,8 @@
 /**
- * Follows apps in memory: the links to regions and routers, the feeds that serve them, and the one view that every interface
- * formats. It owns the age of each answer. It must not do I/O; `view-io` gives it sockets and a clock.
+ * This package subscribes to apps and caches them in memory, so that an agent can serve lookups locally. A link
+ * receives apps from a region or a router, and a feed is the sending end of a link. The view combines what has arrived
+ * into the snapshots that every interface formats, and tracks their age. The package must not do I/O: `view-io`
+ * supplies its sockets and its clock.
  */
 export { Backlog } from "./backlog.js";
 export { Catalog, defaultCatalogLimits } from "./catalog/catalog.js";

@@ -1,47 +1,66 @@
-/** An app as the view has it at one moment, and what a view needs of its source to make that. */
+/**
+ * Defines `AppSnapshot`, the state of one app at one moment in an agent's in-memory cache (the view). HTTP, DNS and xDS
+ * format their responses from a snapshot, and can reuse them for as long as it is current. The file also defines
+ * `ViewSource`, through which a router or a worker supplies the data for snapshots.
+ */
 import type { Endpoint, EndpointRules } from "@patina/endpoints";
 import { callerList, type Location, type Placement, type Spellings, type TooOld } from "@patina/placement";
 import type { Columns } from "./wire/parts.js";
 import { patchOf } from "./wire/patch.js";
 
 /**
- * What a caller reads, from the cheapest up. `own`: the endpoints in a worker's own region, which need no router. `endpoints`: those of
- * all regions, for which short records are enough. `rows`: every column.
+ * How much of an app a caller needs, from the cheapest to the most expensive:
+ * - `own`: the endpoints in a worker's own region, which need no router.
+ * - `endpoints`: the endpoints in all regions, which need only some columns.
+ * - `rows`: every column.
  */
 export type Need = "own" | "endpoints" | "rows";
 
+/** The data that a source supplies for one snapshot. */
 export interface Composed {
-  /** The nearest region first. Its ages are those of that moment; a region that sends its changes has the age 0. */
+  /**
+   * The nearest region comes first. Ages are as of the snapshot's creation, and are 0 for a region that is sending its
+   * changes.
+   */
   readonly placement: Omit<Placement, "endpoints">;
-  /** A region or a router has not told its first word yet, and may still do so. */
+  /** A region or a router has not sent the app's initial state yet, and may still do so. */
   readonly isPending: boolean;
-  /** This agent's map is not whole. */
+  /** This agent's map of apps to regions is incomplete, so the app may run in further regions. */
   readonly hasPartialMap: boolean;
-  /** See `Known.hasLastWord`. */
+  /**
+   * The worker still has a router's last response about the app, or has no routers, so it need not wait for further
+   * regions.
+   */
   readonly hasLastWord?: boolean | undefined;
-  /** Only for a name in lower case. */
+  /** Other apps that a case-insensitive lookup of this name could mean. Set only for a lower-case name. */
   readonly names: Spellings | undefined;
-  /** When it changes by time alone. */
+  /** When the snapshot has to be rebuilt even if nothing changes, for example because a wait times out. */
   readonly expiresAtMs: number;
-  /** How old its oldest part may be by now, of all regions or of these. The late workers of the regions in `withoutLate` do not count. */
+  /**
+   * How far out of date the data may be now, in all regions or in the given ones. Late workers are ignored in the
+   * regions in `withoutLate`.
+   */
   readonly ageMs: (nowMs: number, regions?: readonly string[], withoutLate?: readonly string[]) => number;
 }
 
-/** A router's regions, or a worker's own region and its routers. */
+/** Where a view gets its apps. A router reads them from the regions, and a worker from its own replica and a router. */
 export interface ViewSource {
-  /** Follows the app for its callers' highest need, or stops that. It comes before `compose`. */
+  /**
+   * Subscribes to the app for its callers' highest need, or unsubscribes if `need` is undefined. It is called before
+   * `compose`.
+   */
   want(app: string, need: Need | undefined): void;
   compose(app: string, need: Need): Composed;
   /** Whether some region is known to have the app. It has to be cheap. */
   isKnown(app: string): boolean;
-  /** Whether the app's machines could not be fetched again, since their sender is silent. */
+  /** Whether the cached machines could not be fetched again, because their sender is unreachable. */
   isLastKnown(app: string): boolean;
-  /** Of all followed apps. */
+  /** The number of machines in all subscribed apps. */
   readonly machines: number;
   /** The same object until a region comes or goes. */
   readonly regions: ReadonlyMap<string, Location | undefined>;
   readonly rules: EndpointRules;
-  /** Those that the need `endpoints` gets. */
+  /** The columns that are available with the need `endpoints`. */
   readonly columns: Columns;
   /** The listener is called with an app that may have changed, or with undefined for all unknown names. */
   onChanged(listener: (app: string | undefined) => void): void;
@@ -49,9 +68,9 @@ export interface ViewSource {
 
 /** The view's record of one app and need. */
 export interface Keeper {
-  /** Counts as a question. */
+  /** Whether this snapshot may still be served. The call counts as a request for the app. */
   isPresent(seen: Seen, nowMs: number): boolean;
-  /** Composes the app again if `seen` is outdated, and may turn out to be the same. */
+  /** Rebuilds the app if this snapshot was invalidated by a change that may turn out not to affect it. */
   tryToRenew(seen: Seen): void;
   readonly seen: Seen | undefined;
   readonly dependents: Set<(isDropped: boolean) => void>;
@@ -70,7 +89,7 @@ export class Seen implements Composed {
   readonly #keeper: Keeper;
   readonly #rules: EndpointRules;
   #ageMs: Composed["ageMs"];
-  /** Once the app has changed: the time up to which this state has every change. */
+  /** Set once the app has changed, to the time up to which this snapshot includes every change. */
   #currentAtMs: number | undefined;
 
   constructor(composed: Composed, keeper: Keeper, rules: EndpointRules, madeMs: number) {
@@ -91,34 +110,42 @@ export class Seen implements Composed {
     return this.#currentAtMs === undefined ? ageMs : Math.max(ageMs, Math.ceil(nowMs - this.#currentAtMs));
   }
 
-  /** What is older than `maxAgeMs`, in all regions or in these: a region's late workers if the rest is young enough, or else all of it. */
+  /**
+   * Lists what is older than `maxAgeMs`, in all regions or the `wanted` ones. This is only a region's late workers if
+   * the rest is recent enough, and otherwise the whole region.
+   */
   tooOld(nowMs: number, maxAgeMs: number, wanted?: readonly string[]): TooOld[] {
     const { regions, missing } = this.placement;
     return regions.flatMap(({ region, source, lateWorkers: workers }): TooOld[] => {
       if (wanted?.includes(region) === false || this.ageMs(nowMs, [region]) <= maxAgeMs) return [];
-      // A region that is silent, or whose agent is stale, is old as a whole, whichever workers it has named before.
+      // If a region is unreachable or its agent is stale, all its data is old, whichever workers it reported as late.
       const isHeard = source === "region" && !missing.some((it) => it.region === region);
       const isRestYoung = isHeard && workers !== undefined && this.ageMs(nowMs, [region], [region]) <= maxAgeMs;
       return [isRestYoung ? { region, workers } : { region }];
     });
   }
 
-  /** The app has changed, and this state may still be given for a moment. */
+  /**
+   * Call it when the app has changed, but this snapshot will still be served for a moment. Its age grows from then on.
+   */
   beginAgeing(nowMs: number): void {
     this.#currentAtMs ??= nowMs - this.#ageMs(nowMs, []);
   }
 
-  /** As in a placement. It judges every machine, so it is not made for each change. */
+  /** Computes the endpoint list. This evaluates every machine, so it is done on demand rather than for each change. */
   endpoints(): readonly Endpoint[] | undefined {
     return callerList(this, {}, { rules: this.#rules }).endpoints;
   }
 
-  /** Whether `View.poll` would give it now. The call counts as a question, so the app stays followed. */
+  /** Whether `View.poll` would return this snapshot now. The call counts as a request, so the app stays subscribed. */
   isCurrent(nowMs: number): boolean {
     return this.#keeper.isPresent(this, nowMs);
   }
 
-  /** Whether the app has not changed since. Unlike `isCurrent`, this is no question, and makes no exception for large apps. */
+  /**
+   * Whether the app is unchanged. Unlike `isCurrent`, this does not count as a request, and makes no exception for
+   * large apps.
+   */
   isLatest(nowMs: number): boolean {
     return this.#keeper.seen === this && nowMs < this.expiresAtMs;
   }
@@ -129,20 +156,23 @@ export class Seen implements Composed {
     return this.isLatest(nowMs);
   }
 
-  /** Keeps the app followed, for a caller that answers from its own copy. */
+  /** Keeps the app subscribed, for a caller that serves requests from its own cache. */
   noteAsked(nowMs: number): void {
     this.#keeper.askedMs = nowMs;
   }
 
   /**
-   * Listeners that learn when the app changes or the view drops it. Unlike those of `View.watch`, they do not keep it followed. They
-   * must not ask at once, since the change may be half applied.
+   * Listeners that are called when the app changes or the view drops it. Unlike those of `View.watch`, they do not keep
+   * the app subscribed. They must not read it synchronously, because the change may be only half applied.
    */
   get dependents(): Keeper["dependents"] {
     return this.#keeper.dependents;
   }
 
-  /** Takes a later state if only other columns differ, so that the texts that were made of this one stay. */
+  /**
+   * Adopts a later state if it differs only outside `columns`, so that responses cached for this snapshot stay valid.
+   * Returns whether it did.
+   */
   renew(later: Composed, columns: Columns): boolean {
     const factsOf = ({
       placement: { complete, result },

@@ -1,6 +1,7 @@
 /**
- * What this agent knows of the apps that it is asked for. The first question makes it follow an app, changes arrive by themselves, and
- * an app that nobody asks for is dropped. Every interface formats a `Seen`, and may keep its bytes while that is current.
+ * The view is an agent's in-memory cache of the apps that clients look up. The first request for an app subscribes to
+ * it, after which its changes are pushed to the agent. An app that nobody requests any more is dropped. Every interface
+ * formats its responses from the view's `AppSnapshot`, and may cache them while that snapshot is current.
  */
 import { AppError, appNameProblem } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
@@ -17,10 +18,10 @@ export interface ViewOptions {
   readonly source: ViewSource;
 }
 
-/** The highest first. */
+/** The levels of detail at which an app can be cached, with the highest first. */
 const NEEDS: readonly Need[] = ["rows", "endpoints", "own"];
 const SWEEP_EVERY_MS = 1000;
-/** Only so many sweeps look at every app. */
+/** Only one in this many sweeps checks all apps for idleness. */
 const IDLE_EVERY_SWEEPS = 10;
 /** A full view drops this share at once, since finding the oldest takes a sort. */
 const DROPPED_SHARE = 1 / 8;
@@ -35,7 +36,7 @@ export class View {
   readonly #refresh = (entry: Entry): void => void this.#compose(entry);
   /** Entries of unknown names, without listeners. */
   readonly #unknown = new Set<Entry>();
-  /** Entries whose listeners have to be told when their time has come. */
+  /** Watched entries whose snapshots can expire, at which point their listeners have to be notified. */
   readonly #expiring = new Set<Entry>();
   #cancelSweep: Cancel | undefined;
   #size = 0;
@@ -48,7 +49,7 @@ export class View {
     options.source.onChanged((app) => (app === undefined ? this.#outdateUnknown() : this.#onChanged(app)));
   }
 
-  /** Followed apps and names. */
+  /** The number of subscribed apps, including unknown names. */
   get size(): number {
     return this.#size;
   }
@@ -58,12 +59,12 @@ export class View {
     return this.#options.source.regions;
   }
 
-  /** The cheapest need that has all that these rules read. */
+  /** The cheapest need that includes every column that these rules read. */
   needFor(rules: EndpointRules): Need {
     return hasColumns(this.#options.source.columns, columnsOf(rules)) ? "endpoints" : "rows";
   }
 
-  /** Whether some region is known to have the app. It follows nothing. */
+  /** Whether some region is known to have the app. It does not subscribe to the app. */
   isKnown(app: string): boolean {
     return this.#options.source.isKnown(app);
   }
@@ -73,7 +74,7 @@ export class View {
     return this.#needOf(app) !== undefined;
   }
 
-  /** Takes an app that the source follows already. Throws like `peek`. */
+  /** Adds an entry for an app to which the source has already subscribed. Throws like `peek`. */
   adopt(app: string, need: Need): void {
     this.#entryOf(app, need);
   }
@@ -89,7 +90,7 @@ export class View {
     return isMoving ? this.peek(app, "endpoints") : seen;
   }
 
-  /** Like `peek`, for callers that ask again and again. A large app that changes all the time may be a moment older. */
+  /** Like `peek`, for clients that poll. The snapshot of a large app that changes constantly may be slightly older. */
   poll(app: string, need: Need): Seen {
     if (this.#isInBackground) return this.peek(app, need);
     const [entry, nowMs] = [this.#entryOf(app, need), this.#options.clock.monotonicMs()];
@@ -100,7 +101,10 @@ export class View {
     return seen;
   }
 
-  /** Reads for no caller. Otherwise refreshing a copy would keep a busy app followed for ever, although nobody asks for it. */
+  /**
+   * Runs reads that do not count as requests. Otherwise, refreshing a cache after each change would keep a busy app
+   * subscribed for ever, although no client asks for it.
+   */
   inBackground<T>(read: () => T): T {
     this.#isInBackground = true;
     try {
@@ -110,12 +114,15 @@ export class View {
     }
   }
 
-  /** The app for a caller that ignores case. Undefined until `settled` is done with the name in lower case. */
+  /**
+   * Resolves an app's name case-insensitively. If it returns undefined, wait for `settled` with the lower-case name.
+   */
   appNamed(name: string, need: Need = "endpoints"): string | undefined {
     const lower = name.toLowerCase();
     const { placement, names, isPending } = this.peek(lower, need);
     const hasLower = placement.regions.length > 0;
-    // Without routers no spellings arrive, but an app that is followed under exactly this name is known.
+    // Without a router, other spellings are unknown, but an app that is subscribed under exactly this name can still be
+    // found.
     const isFollowed = (): boolean =>
       this.#needOf(name) !== undefined && this.peek(name, need).placement.regions.length > 0;
     if (name !== lower && placement.result === "unknown" && isFollowed()) return name;
@@ -123,7 +130,10 @@ export class View {
     return isSure ? appNamed(name, hasLower, names) : undefined;
   }
 
-  /** Calls `done` with the first state that is worth an answer, at once if there is one. Throws like `peek`. */
+  /**
+   * Calls `done` with the first snapshot that is not waiting for a region, immediately if there is one. Throws like
+   * `peek`.
+   */
   settled(app: string, done: (seen: Seen) => void, need: Need = "rows"): void {
     const first = this.poll(app, need);
     if (!first.isPending) return done(first);
@@ -146,7 +156,7 @@ export class View {
     lookAfter(Math.max(1, first.expiresAtMs - clock.monotonicMs()));
   }
 
-  /** Counts a question that waits, until the result is called. Throws `too-many`. */
+  /** Counts a waiting request until the returned function is called. Throws `too-many`. */
   admitWaiting(): () => void {
     const { waitingMax } = this.#options.config;
     if (this.#waiting >= waitingMax)
@@ -156,8 +166,9 @@ export class View {
   }
 
   /**
-   * Keeps the app followed until the result is called. The listener learns that the last `Seen` is outdated. It must not ask at once,
-   * since the change may be half applied. Throws like `peek`.
+   * Keeps the app subscribed until the returned function is called. The listener is called when the last snapshot
+   * becomes outdated. It must not read the app synchronously, because the change may be only half applied. Throws like
+   * `peek`.
    */
   watch(app: string, listener: () => void, need: Exclude<Need, "own"> = "rows"): () => void {
     const entry = this.#entryOf(app, need);
@@ -203,7 +214,7 @@ export class View {
     if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
     if (this.#unknown.size >= config.unknownNamesMax) this.#dropOldest(this.#unknown);
     if (this.#size >= config.appsMax && this.#unknown.size > 0) this.#dropOldest(this.#unknown);
-    // An app leaves room only once it has lost the entries of all its needs.
+    // An app frees its place only once its entries for all needs have been dropped.
     for (let left = NEEDS.length; left > 0 && this.#size >= config.appsMax; left--) this.#dropOldest(this.#all());
     if (this.#size >= config.appsMax)
       throw new AppError("too-many", `${config.appsMax} apps are watched here`, { hint: "Ask another agent." });

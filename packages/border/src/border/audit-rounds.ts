@@ -1,9 +1,11 @@
 /**
- * Decides what an audit reads. It compares sums first, and then reads the differing parts in rounds, so that a slow link or a failed
- * request costs one round and not the audit. One request is under way at a time.
+ * Plans the requests of an audit, in which a region's publisher checks that the global index lists the region's apps
+ * correctly. The rows are divided into parts by a hash of the app's name. The audit first compares each part's checksum
+ * with a router's, and then reads the differing parts in several rounds. A slow connection or a failed request
+ * therefore costs one round rather than the whole audit. Only one request is in flight at a time.
  *
- *   idle ──► sums ──equal──► idle
- *             └──some differ──► rows of some parts ──► of the next ones … ──► idle
+ *   idle ──► checksums ──equal──► idle
+ *                └──some differ──► rows of some parts ──► of the next ones … ──► idle
  */
 import { INDEX_PARTS_MAX, type IndexParts } from "@patina/base";
 import type { Summary } from "../summary.js";
@@ -14,14 +16,16 @@ export type AuditRequest = Extract<BorderEffect, { kind: "read-sums" | "read-ind
 
 export class AuditRounds {
   readonly #config: BorderConfig;
-  /** What is still to read. */
+  /** The parts that each remaining round will read. */
   #rounds: IndexParts[] = [];
   #underWay: AuditRequest | undefined;
-  /** The summary's sums when those of the router were requested. */
+  /** The publisher's own checksums at the time when it requested the router's. */
   #sums: readonly number[] = [];
-  /** The router's rows at the last audit. A border that has lost sight of its apps must still read in small parts. */
+  /**
+   * The router's row count at the last audit. It keeps the parts small even if the publisher suddenly sees few apps.
+   */
   #indexed = 0;
-  /** Audits that have compared the whole index. */
+  /** The number of audits that have compared the whole index. */
   finished = 0;
 
   constructor(config: BorderConfig) {
@@ -46,7 +50,10 @@ export class AuditRounds {
     return (this.#underWay = { kind: "read-sums", to, count });
   }
 
-  /** Returns the parts that differ; undefined if that is not known. */
+  /**
+   * Handles the router's checksums. Returns the parts that differ, or undefined if the checksums have to be requested
+   * again.
+   */
   onSums(theirs: IndexSums, summary: Summary): IndexParts | undefined {
     const [before, count] = [this.#sums, this.#sums.length];
     [this.#underWay, this.#sums] = [undefined, []];
@@ -54,7 +61,7 @@ export class AuditRounds {
     const { rowsPerRound } = this.#config;
     // The parts are far too large to read, so the next request asks for more of them.
     if (theirs.rows / count > rowsPerRound && count < INDEX_PARTS_MAX) return undefined;
-    // A row that was published meanwhile may or may not have arrived before the router answered.
+    // Accept the old checksum too, because a row that was published meanwhile may not have reached the router in time.
     const wanted = summary.sums(count).flatMap((sum, part) => {
       return theirs.sums[part] === sum || theirs.sums[part] === before[part] ? [] : part;
     });
@@ -66,7 +73,7 @@ export class AuditRounds {
     return { count, wanted };
   }
 
-  /** False if the round was forgotten meanwhile. */
+  /** Completes a round. Returns false if `forget` was called while its request was in flight. */
   onRows(): boolean {
     this.#underWay = undefined;
     if (!this.hasRounds) return false;
@@ -75,12 +82,14 @@ export class AuditRounds {
     return true;
   }
 
-  /** The round is repeated. */
+  /** Handles a failed request, which the next call of `request` repeats. */
   onFailed(): void {
     this.#underWay = undefined;
   }
 
-  /** The publisher has changed, so what differed before means nothing. */
+  /**
+   * Discards the remaining rounds when the publisher changes, because the earlier differences are no longer meaningful.
+   */
   forget(): void {
     this.#rounds = [];
   }

@@ -1,12 +1,13 @@
 /**
- * The border of a region decides what to publish to the global tier, and which agent does it. Every agent of the region runs
- * one. The first agent in rendezvous order publishes. The next one takes over when the first is down, or when the global tier does
- * not hear from it (`publisher-failover.ts`). Only the first few keep the summary: they compute the same rows from the same data.
+ * Decides what a region publishes to the global index, and whether this agent is the publisher. Every regional agent
+ * runs a `Border`, and the first live agent in rendezvous-hash order publishes. The next one takes over if the first is
+ * down, or if its heartbeats do not reach the routers (`publisher-failover.ts`). Only the first few agents keep the
+ * summary, which has one row per app, and they all compute the same rows from the same data.
  *
- *   changes ──► touched apps ──look──► Summary ──transitions──► Outbox ──► a global agent
- *   the index, as a global agent has it ──audit──► Summary ──repairs──────┘
+ *   changes ──► touched apps ──examine──► Summary ──transitions──► Outbox ──► a router
+ *   the index, as a router has it ──audit──► Summary ──repairs───────┘
  *
- * This class is pure: the driver performs the effects and reports their results.
+ * The class does no I/O: its driver performs the returned effects, and reports their results as inputs.
  */
 import { appNameProblem, type Now, rendezvous, unreachable, usableApi } from "@patina/base";
 import type { PlacementClass, SummaryInput } from "../summary.js";
@@ -45,8 +46,9 @@ export class Border {
   readonly #failover: PublisherFailover;
   readonly #rounds: AuditRounds;
   readonly #deadlines = new Deadlines();
+  /** Set only while this agent is the publisher, or among the next in line. */
   #kept: Keeping | undefined;
-  /** Counts of summaries that were dropped. */
+  /** The counters of summaries that have been discarded, so that the totals never decrease. */
   readonly #earlier = { transitions: 0, repaired: 0 };
   #effects: BorderEffect[] = [];
   #isPublishing = false;
@@ -98,12 +100,15 @@ export class Border {
     };
   }
 
-  /** Apps that the global tier would refuse, with the reasons. Only a border that keeps the summary knows them. */
+  /** The apps that routers would reject, with the reasons. It is empty unless this agent keeps the summary. */
   get unpublishable(): ReadonlyMap<string, string> {
     return this.#kept?.pending.unpublishable ?? new Map();
   }
 
-  /** The class that the index should have for the app; undefined if it should have no row. Without a summary, the data tells. */
+  /**
+   * The class that the index should have for the app, or undefined if it should have no row. Without a complete
+   * summary, it is read from the region's rows.
+   */
   advertised(app: string): PlacementClass | undefined {
     const known = this.#kept?.summary.advertised(app);
     if (known !== undefined || this.#kept?.pending.waiting === 0 || appNameProblem(app) !== undefined) return known;
@@ -174,7 +179,7 @@ export class Border {
       case "role":
         return this.#reviewRole(now);
       case "heartbeat":
-        // An agent's data can be doubted without any event.
+        // Check the role again, because an agent can stop counting as caught up without any event.
         this.#reviewRole(now);
         if (!this.#isPublishing) return;
         if (this.#failover.isListening()) this.#readStanding();
@@ -220,8 +225,9 @@ export class Border {
   }
 
   /**
-   * The first live agent publishes once its data is as complete as its peers': with incomplete data, existing apps would look
-   * like ghosts. So does an agent that takes over, once it has examined all apps.
+   * Decides whether this agent publishes. The first live agent does so only once it has caught up with its peers,
+   * because with incomplete data it would withdraw apps that exist. An agent that takes over must also have examined
+   * all apps first.
    */
   #reviewRole(now: Now): void {
     const { hasSynced, definition } = this.#view;
@@ -230,7 +236,8 @@ export class Border {
     const isItsTurn = isAble && this.#isItsTurn(now);
     if (!isAble) this.#failover.rest();
     this.#keep(isItsTurn || this.#failover.isAlarmed || this.#isAmongFirst(), now);
-    // No event tells that an agent without peers now counts as synchronized, or that it has adopted a schema late.
+    // Poll, because no event announces that an agent without peers now counts as caught up, or that a schema has
+    // arrived late.
     if (!isAble) this.#arm("role", hasSynced ? this.#config.auditMs : this.#config.roleMs, now);
     this.#forward(this.#deadlines.arm("role", this.#failover.nextLookMs, now));
     this.#isCatchingUp = isItsTurn && !this.#isPublishing && this.touchedCount > 0;
@@ -260,13 +267,16 @@ export class Border {
     this.#audit(now);
   }
 
-  /** This agent and those that run. */
+  /** The node ids of this agent and of all running members. */
   #running(): string[] {
     const running = this.#view.members().filter(({ state }) => state === "alive" || state === "suspect");
     return [this.#view.nodeId, ...running.map(({ nodeId }) => nodeId)];
   }
 
-  /** An agent that has just started has not heard of the others yet, so it expects all members to run. */
+  /**
+   * Whether this agent is among the first in the publishing order. Just after its start it has not heard from the
+   * others, so it assumes that all of them are running.
+   */
   #isAmongFirst(): boolean {
     const { hasSynced, nodeId } = this.#view;
     const expected = new Set([...this.#running(), ...(hasSynced ? [] : this.#view.voters())]);
@@ -282,7 +292,7 @@ export class Border {
       this.#failover.rest();
       return (this.#wasFirst = place === 0);
     }
-    // The new first agent has to examine every app before it publishes.
+    // In a large region, keep publishing while the new first agent examines every app.
     const isLarge = (this.#kept?.summary.appCount ?? 0) >= this.#config.handOverFromApps;
     if (this.#isPublishing && this.#wasFirst && isAmongMost && isLarge) this.#failover.handOver();
     this.#wasFirst = false;
@@ -306,8 +316,9 @@ export class Border {
   }
 
   /**
-   * Begins an audit, or its next round. It compares the index with the region's data and repairs both directions. If that is
-   * impossible now, it follows as soon as it can: only this publisher's first audit reports what changed before.
+   * Starts an audit or its next round. An audit compares the index with the region's data, and repairs both missing and
+   * superfluous rows. If it cannot start now, it starts as soon as possible, because only a new publisher's first audit
+   * publishes what changed before it took over.
    */
   #audit(now: Now): void {
     this.#isAuditWaiting = this.#isPublishing && this.#hasGlobals;
@@ -338,7 +349,7 @@ export class Border {
     if (!round.isLast) this.#audit(now);
   }
 
-  /** The next global agent may do better: this one may still be loading its map. */
+  /** Retries at the next router, because this one may still be loading its map. */
   #onAuditFailed(now: Now): void {
     const asked = this.#rounds.underWay;
     if (asked !== undefined) this.#outbox.onUnanswered(asked.to);
@@ -346,7 +357,7 @@ export class Border {
     this.#arm("audit", this.#config.retryMaxMs, now);
   }
 
-  /** The next audit repairs what a router found wrong, and runs soon. */
+  /** A router has reported wrong rows, so the next audit is brought forward to repair them. */
   #onDoubts(apps: readonly (string | null)[], now: Now): void {
     if (!this.#isPublishing || apps.length === 0) return;
     if (apps.includes(null)) this.#heartbeat();

@@ -1,4 +1,8 @@
-/** Times and limits of a border. All borders of a region use the same, so that a new publisher behaves like the last. */
+/**
+ * The timings and limits of the border, the component that publishes a region's list of apps to the global index. Every
+ * agent of a region runs a border, but only one publishes at a time. All use the same settings, so that a new publisher
+ * behaves like the previous one.
+ */
 import { assert } from "@patina/base";
 import { checkSummaryConfig, defaultSummaryConfig, type SummaryConfig, testSummaryConfig } from "../config.js";
 
@@ -7,41 +11,56 @@ export interface BorderConfig {
   /** How long changes are collected before the touched apps are examined. */
   readonly gatherMs: number;
   /**
-   * The same for a border that does not publish. It is longer, since reading an app's rows takes time, and no one waits for the
-   * result.
+   * The same for an agent that is not publishing. It is longer, because reading an app's rows takes time, and nobody is
+   * waiting for the result.
    */
   readonly restingGatherMs: number;
-  /** Apps examined per step. The rest follows `lookAgainMs` later, so that a flood never blocks the thread. */
+  /**
+   * The apps examined per step. The next step follows `lookAgainMs` later, so that a flood of changes never blocks the
+   * thread.
+   */
   readonly appsPerLook: number;
   readonly lookAgainMs: number;
-  /** The first so many agents in the order of publishers keep the summary, so that they can take over at once. */
+  /**
+   * This many agents at the front of the publishing order keep the summary of all apps, so that they can take over at
+   * once.
+   */
   readonly keepersMax: number;
-  /** With so many apps, a publisher goes on until its successor has begun. Fewer are examined within about a second. */
+  /**
+   * With at least this many apps, a publisher continues until its successor has started. A successor examines fewer
+   * apps within about a second.
+   */
   readonly handOverFromApps: number;
-  /** The shortest time between two decisions about the publisher, since members often change in crowds. */
+  /** The shortest time between two decisions about who publishes, because many members often change at once. */
   readonly roleMs: number;
   readonly heartbeatMs: number;
   /** Without a heartbeat at the global tier for this long, the next agent publishes. */
   readonly standInAfterMs: number;
   /** How often the region's whole index is compared with its data. */
   readonly auditMs: number;
-  /** An audit divides the index into parts of about so many rows, up to `INDEX_PARTS_MAX` parts. */
+  /** An audit compares checksums of parts with about this many rows each, up to `INDEX_PARTS_MAX` parts. */
   readonly rowsPerPart: number;
-  /** An audit reads differing parts in rounds of about so many rows, and sends each round's repairs before the next. */
+  /**
+   * An audit reads the differing parts in rounds of about this many rows, and sends each round's repairs before the
+   * next.
+   */
   readonly rowsPerRound: number;
-  /** The shortest time between audits that routers cause, since the index may be large. */
+  /**
+   * The shortest time between audits that are triggered by a router's report of a wrong row, because the index may be
+   * large.
+   */
   readonly doubtAuditMs: number;
-  /** How long the doubts of routers are collected before such an audit. */
+  /** How long such reports are collected before the audit starts. */
   readonly doubtGatherMs: number;
-  /** By then a change has reached every agent of the region. */
+  /** The time within which a change is assumed to reach every agent of the region. */
   readonly settledMs: number;
-  /** Rows per message to the global tier. */
+  /** The most rows in one message to a router. */
   readonly rowsPerPublish: number;
-  /** Characters of their names, so that long names do not make a message miss its deadline on a slow link. */
+  /** Limits the total length of the app names in a message, so that it does not time out on a slow connection. */
   readonly charsPerPublish: number;
   readonly retryMinMs: number;
   readonly retryMaxMs: number;
-  /** Agents listed in the heartbeat. */
+  /** The most agent URLs that a heartbeat lists. */
   readonly apisMax: number;
 }
 

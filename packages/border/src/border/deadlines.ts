@@ -1,11 +1,15 @@
-/** The border's timers: at most one of each kind counts, and none runs without a reason. */
+/**
+ * Tracks the timers of a region's publisher (`Border`), with at most one deadline of each kind. The publisher only
+ * requests timers from its driver, and cannot stop them. When a timer fires, this class therefore checks whether it has
+ * been cancelled or replaced by an earlier one. No timer repeats by itself.
+ */
 import type { Now } from "@patina/base";
 import type { BorderEffect, Deadline } from "./messages.js";
 
 export class Deadlines {
   readonly #atMs = new Map<Deadline, number>();
 
-  /** Returns the timer to start, unless an earlier one runs. */
+  /** Returns the effect that starts the timer, unless one of this kind is already due by then. */
   arm(kind: Deadline, atMs: number, now: Now): BorderEffect[] {
     if ((this.#atMs.get(kind) ?? Infinity) <= atMs) return [];
     this.#atMs.set(kind, atMs);
@@ -16,7 +20,7 @@ export class Deadlines {
     this.#atMs.delete(kind);
   }
 
-  /** A timer has ended. False if it was replaced or cancelled. */
+  /** Call it when a timer fires. Returns false if the timer was replaced or cancelled. */
   take(kind: Deadline, atMs: number): boolean {
     return this.#atMs.get(kind) === atMs && this.#atMs.delete(kind);
   }

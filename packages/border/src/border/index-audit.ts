@@ -1,13 +1,14 @@
 /**
- * Compares the region's rows in the index with this agent's data, and decides which differences the summary corrects. A row that
- * is newer than the data may tell of changes that have not arrived here, so it is left alone at first:
+ * Compares a region's rows in the global index with its publisher's data, and decides which differences to correct. An
+ * index row that is newer than the data may reflect changes that have not reached this agent yet, so it is left alone
+ * at first:
  *
- *   older than the data ─────────────────────────────────────────────────────► corrected at once
- *   newer ──nothing arrives for `settledMs`──┬─ the app runs here ───────────► published again, whoever is down
- *                                            └─ the app is not here ─────────► removed by a border that sees most members
+ *   older than the data ────────────────────────────────────────────► corrected at once
+ *   newer ──nothing arrives for `settledMs`──┬─ the app runs here ──► published again, whoever is down
+ *                                            └─ the app is not here ► removed, if this agent can reach most members
  *
- * A superfluous row costs routers one question. A missing row hides an app, and a part of a region must not remove apps that
- * only the larger part has.
+ * The rules favour keeping rows. A superfluous row (a "ghost") only costs routers one request, whereas a missing row
+ * hides an app. The smaller side of a network partition must not remove apps that only the larger side has.
  */
 import { amongParts, type Hlc, hlcToMs, type IndexParts, type Now, partOf } from "@patina/base";
 import type { IndexRow, PlacementClass, Summary } from "../summary.js";
@@ -17,12 +18,13 @@ import { seesMost } from "./quorum.js";
 import type { RegionView } from "./region-view.js";
 
 /**
- * Borders add single ticks to the stamp of their data, to outrank an earlier row without any newer data. A row that is ahead by no
- * more than this counts as such a correction, since a change that has not arrived here is hardly ever that close.
+ * Publishers add single ticks to a timestamp in order to overwrite a row without having newer data. A row that is ahead
+ * by at most this many ticks counts as such a correction, because a real change that has not arrived is hardly ever
+ * that close.
  */
 const CORRECTIONS_MAX = 64n;
 
-/** An index row that is newer than this agent's data, since when this agent knows it. */
+/** An index row that is newer than this agent's data, and when this agent first saw it. */
 interface NewerRow {
   readonly highWater: Hlc;
   readonly sinceMs: number;
@@ -47,21 +49,26 @@ export class IndexAudit {
   readonly #parts: IndexAuditParts;
   /** Apps published since the index was requested: the index may show their old rows. */
   #moved = new Set<string>();
-  /** At most one per row of the index. */
+  /** By app, so there is at most one entry per row of the index. */
   #newer = new Map<string, NewerRow>();
-  /** Rows of apps that are not here wait for the last round, so that the brake sees how many there are. At most `appsMax`. */
+  /**
+   * Superfluous rows are collected until the last round, so that the limit on mass removals sees their full number. At
+   * most `appsMax` are kept.
+   */
   #ghosts: IndexRow[] = [];
 
   constructor(parts: IndexAuditParts) {
     this.#parts = parts;
   }
 
-  /** This border begins to publish. */
+  /** Call it when this agent starts to publish. */
   begin(): void {
     this.#ghosts = [];
   }
 
-  /** The rows of `unsent` apps are still on their way. */
+  /**
+   * Call it when the index is requested. The rows of the `unsent` apps are still on their way, and are not compared.
+   */
   onRequested(unsent: Iterable<string>): void {
     this.#moved = new Set(unsent);
   }
@@ -70,13 +77,16 @@ export class IndexAudit {
     this.#moved.add(app);
   }
 
-  /** Rows of all other parts are right. */
+  /** Call it with the parts whose checksums differ. The rows of all other parts are correct. */
   onDiffering(parts: IndexParts): void {
     const differs = amongParts(parts);
     this.#newer = new Map([...this.#newer].filter(([app]) => differs(partOf(app))));
   }
 
-  /** The index for the summary. Apps in `unseen` have not been readable since the start, so nothing is known of them. */
+  /**
+   * Prepares index rows for `Summary`, which makes the repairs. The `unseen` apps have been unreadable since the start,
+   * so they are left alone.
+   */
   compare(rows: readonly IndexedRow[], unseen: readonly string[], now: Now, { parts, isLast } = WHOLE): IndexRow[] {
     const { summary, config } = this.#parts;
     const isWanted = amongParts(parts);
@@ -101,13 +111,14 @@ export class IndexAudit {
     const { app, class: cls } = row;
     const isOfEarlier = row.generation < generation;
     const here = summary.classOf(app);
-    // True for nearly all rows. An agent of the earlier generation could still overwrite its rows, so each is published once more.
+    // Nearly all rows are correct. A row from before a restore is still published once more, because an agent of the
+    // old generation could otherwise overwrite it.
     if (cls === here) return { app, class: cls, isOutdated: isOfEarlier };
     const detailHighWater = view.highWater(app);
     // A row of an earlier generation contains nothing that this agent could have missed.
     const highWater = isOfEarlier ? 0n : row.highWater;
     if (highWater < detailHighWater) return { app, class: cls, highWater, detailHighWater };
-    // The correction outranks the row, also in the memory of this border.
+    // Give the correction a later timestamp than the row, so that it wins in the index and in the summary.
     const corrected = { app, class: cls, highWater, detailHighWater: highWater + 1n };
     if (highWater - detailHighWater <= CORRECTIONS_MAX) return corrected;
     const before = this.#newer.get(app);
@@ -117,7 +128,10 @@ export class IndexAudit {
     return isWrong ? corrected : { app, class: cls, highWater, detailHighWater };
   }
 
-  /** Whether nothing more will arrive that could explain the row. `isHidden`: the row shows less than runs here. */
+  /**
+   * Whether no change that could explain the row is going to arrive. `isHidden` means that the row understates what is
+   * running here.
+   */
   #isWrong({ highWater, sinceMs }: NewerRow, isHidden: boolean, now: Now): boolean {
     const { view, config } = this.#parts;
     const hasWaited = now.monotonicMs - sinceMs >= config.settledMs;
@@ -135,5 +149,6 @@ export class IndexAudit {
 }
 
 function rankOf(cls: PlacementClass | undefined): number {
-  return cls === undefined ? 0 : cls === "standby" ? 1 : 2;
+  if (cls === undefined) return 0;
+  return cls === "standby" ? 1 : 2;
 }

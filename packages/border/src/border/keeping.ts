@@ -1,4 +1,8 @@
-/** What a border holds in memory while it publishes, or is among the next to do so. It grows with the region's apps. */
+/**
+ * The state that an agent needs in order to publish its region's apps to the global index: the summary of all apps, the
+ * changed apps that are still to be examined, and the audit of the index. It grows with the number of apps, so only the
+ * publisher and the next few agents in line hold it.
+ */
 import { Summary } from "../summary.js";
 import type { BorderConfig } from "./config.js";
 import { IndexAudit } from "./index-audit.js";

@@ -1,4 +1,8 @@
-/** What a border is told, and what it has its driver do. */
+/**
+ * The inputs and effects of `Border`, the state machine that publishes a region's apps to the global index. It does no
+ * I/O itself. Its driver in the regional agent performs each effect, such as sending rows to a router, and reports the
+ * result as an input.
+ */
 import type { Hlc, IndexParts } from "@patina/base";
 import type { PlacementClass, SummaryCounts, SummaryEffect, SummaryTimer } from "../summary.js";
 import type { OutboxEffect } from "./outbox.js";
@@ -17,14 +21,14 @@ export interface Heartbeat {
   /** The URLs of the region's agents, this one first. */
   readonly apis: readonly string[];
   readonly agents: number;
-  /** Including those beyond the limit, which the index lacks. */
+  /** The number of apps, including those beyond the region's limit, which the index lacks. */
   readonly apps: number;
 }
 
-/** What a router's map has of this region. */
+/** The number and the checksums of this region's rows in a router's map. */
 export interface IndexSums {
   readonly rows: number;
-  /** By part; null for a part that must be read. */
+  /** One checksum for each part of the rows, or null for a part that must be read in any case. */
   readonly sums: readonly (number | null)[];
 }
 
@@ -47,7 +51,7 @@ export type BorderInput =
   | { readonly kind: "wake"; readonly timer: BorderTimer }
   | { readonly kind: "sent" }
   | { readonly kind: "send-failed" }
-  /** Undefined: the global agent is of a release without sums. */
+  /** A router's response to `read-sums`. */
   | { readonly kind: "sums"; readonly sums: IndexSums }
   /** The region's rows in the index, as requested. Rows of other parts are ignored. */
   | { readonly kind: "index"; readonly rows: readonly IndexedRow[] }
@@ -56,24 +60,24 @@ export type BorderInput =
   /** The region's last heartbeat at the global tier, as requested; undefined without one. */
   | { readonly kind: "standing"; readonly standing: PublishedHeartbeat | undefined }
   | { readonly kind: "standing-failed"; readonly to: number }
-  /** The list of global agents has changed. It never becomes empty, and an empty one never changes. */
+  /** The list of routers has changed. It never becomes empty. */
   | { readonly kind: "globals"; readonly count: number }
-  /** A router reports wrong or invalid rows of this region; null is the region's own row. */
+  /** A router reports wrong or invalid rows of this region. Null stands for the region's heartbeat row. */
   | { readonly kind: "doubts"; readonly apps: readonly (string | null)[] }
   /** An operator confirms that the apps whose removal is held are gone. */
   | { readonly kind: "confirm-withdrawals" };
 
-/** `to` is the number of a global agent. */
+/** `to` is a router's position in the region's order of preference. */
 export type BorderEffect =
   /** Expects `sent` or `send-failed`. */
   | Extract<OutboxEffect, { kind: "send" }>
   /** Expects `heartbeat-failed` after a failure, and nothing otherwise. */
   | { readonly kind: "heartbeat"; readonly to: number; readonly beat: Heartbeat }
-  /** Expects `sums` or `index-failed`. `count`: of parts. */
+  /** Requests checksums for `count` parts. Expects `sums` or `index-failed`. */
   | { readonly kind: "read-sums"; readonly to: number; readonly count: number }
-  /** Expects `index` or `index-failed`. Without `parts`, it asks for all rows. */
+  /** Requests the rows of some parts. Expects `index` or `index-failed`. */
   | { readonly kind: "read-index"; readonly to: number; readonly parts: IndexParts }
-  /** Expects `standing` or `standing-failed`. */
+  /** Requests the region's last heartbeat. Expects `standing` or `standing-failed`. */
   | { readonly kind: "read-standing"; readonly to: number }
   | { readonly kind: "wake"; readonly afterMs: number; readonly timer: BorderTimer }
   | { readonly kind: "role"; readonly publishing: boolean }
@@ -81,9 +85,12 @@ export type BorderEffect =
   | { readonly kind: "unreadable"; readonly app: string }
   | Extract<SummaryEffect, { kind: "held" | "repair" | "refused" }>;
 
-/** The index never receives more rows than these counts of all borders of the region add up to. */
+/**
+ * One agent's publishing counters. Summed over the region's agents, they are an upper bound on the rows that the index
+ * has received.
+ */
 export interface BorderCounts extends Omit<SummaryCounts, "suppressed"> {
-  /** Rows that arrived. */
+  /** Rows that a router has acknowledged. */
   readonly published: number;
   /** Rows of unanswered messages. They may have been written, and are sent again, possibly to another global agent. */
   readonly unanswered: number;

@@ -1,6 +1,7 @@
 /**
- * Queues the border's rows for the global tier by app, so that a row that changes repeatedly during an outage is sent once. One
- * message is sent at a time. A failed one is retried at the next global agent, after growing delays.
+ * Queues the rows that a region's publisher sends to the global index. The queue keeps only each app's latest row, so a
+ * row that changes repeatedly during an outage is sent once. One message is in flight at a time. A failed message is
+ * retried at the next router (global agent), with exponential backoff.
  *
  *   empty ──row──► sending ──answered──► sending the rest, or empty
  *                     └──failed──► waiting for the retry ──► sending
@@ -17,7 +18,7 @@ export interface SummaryRow {
 }
 
 export type OutboxEffect =
-  /** The number of the global agent, in the region's order of preference. */
+  /** `to` is a router's position in the region's order of preference. */
   | { readonly kind: "send"; readonly to: number; readonly rows: readonly SummaryRow[] }
   | { readonly kind: "wake"; readonly afterMs: number; readonly timer: { readonly kind: "retry" } };
 
@@ -29,9 +30,9 @@ export class Outbox {
   #isRetrying = false;
   #preferred = 0;
   #failures = 0;
-  /** Rows that arrived. */
+  /** The number of rows that routers have acknowledged. */
   rowsSent = 0;
-  /** Rows of unanswered messages. */
+  /** The number of rows in messages that got no response. */
   rowsUnanswered = 0;
 
   /** `globals`: the number of global agents. With 0, nothing is queued. */
@@ -49,7 +50,7 @@ export class Outbox {
     return this.#waiting.keys();
   }
 
-  /** True if the rows wait for more than one answer: there are many, or the last message has failed. */
+  /** Whether there is a backlog: the rows need more than one message, or the last message failed. */
   get isBehind(): boolean {
     return this.#waiting.size > this.#config.rowsPerPublish || this.#failures > 0;
   }
@@ -109,7 +110,7 @@ export class Outbox {
     return this.flush();
   }
 
-  /** This global agent did not answer. A second failure at the same agent does not skip another one. */
+  /** Moves on from a router that did not respond. A second failure at the same router does not skip the next one. */
   onUnanswered(to: number): void {
     if (to === this.#preferred) this.#preferred = (this.#preferred + 1) % Math.max(1, this.#globals);
   }

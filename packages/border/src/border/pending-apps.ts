@@ -1,6 +1,7 @@
 /**
- * Tracks which apps of the region have changed and must be examined. Users define in SQL what an app is: the definition can
- * change at run time, and can fail on some rows. Apps with names that the global tier refuses are left out.
+ * Tracks which of a region's apps have changed, so that the publisher can examine them and update the global index.
+ * Users define in SQL what an app is, so the definition can change at run time, and can fail on some rows. Apps whose
+ * names the routers would reject are left out.
  */
 import { appNameProblem } from "@patina/base";
 import type { PlacementClass } from "../summary.js";
@@ -11,14 +12,14 @@ export interface Seen {
   readonly class: PlacementClass | "unreadable" | undefined;
 }
 
-/** Names that are remembered for reports. */
+/** The most invalid names that are remembered for reports. */
 const UNPUBLISHABLE_MAX = 1000;
 
 export class PendingApps {
   readonly #view: RegionView;
   readonly #touched = new Set<string>();
   readonly #unreadable = new Set<string>();
-  /** Apps that the global tier would refuse, with the reasons, until they have gone. */
+  /** The existing apps whose names routers would reject, with the reasons. */
   readonly unpublishable = new Map<string, string>();
   /** The version of the definition when all apps were last examined. */
   #definition: number | undefined;

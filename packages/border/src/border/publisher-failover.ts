@@ -1,11 +1,13 @@
 /**
- * Decides which agent publishes if the first one in the order does not, although its peers see it as alive: its certificate may
- * have expired, its way to the global tier may be cut, or it never caught up. An agent that sees less than half of its region
- * does not publish first either, since it may be cut off or a copy.
+ * Decides when an agent takes over publishing its region's apps although the first agent in the publishing order seems
+ * alive. That agent's certificate may have expired, it may be unable to reach the routers, or it may never have caught
+ * up. An agent that can reach less than half of its region also publishes only by these rules, because it may be
+ * isolated or a copy.
  *
- * The other agents regularly check the region's heartbeat at the global tier, the next in order most often. An agent that finds
- * it too old twice publishes, until it sees another agent's heartbeat there. Its own would cover that one up, so it leaves out
- * every second heartbeat, and looks instead: whoever else publishes has sent one since.
+ * The other agents regularly check the region's heartbeat at a router, and the next in order checks most often. An
+ * agent that finds the heartbeat too old twice in a row publishes until it sees another agent's heartbeat. Its own
+ * heartbeats would overwrite that one, so it skips every second heartbeat and checks instead. Any other publisher will
+ * have sent a heartbeat in between.
  *
  *   watching ──old, and still old at the next check──► publishing ──another agent's heartbeat, or its own turn──► watching
  */
@@ -19,7 +21,7 @@ export interface PublishedHeartbeat {
   readonly by: string;
 }
 
-/** Agents beyond this place check equally rarely. */
+/** The interval between checks doubles with each position in the order, up to this position. */
 const RAREST_PLACE = 6;
 
 export class PublisherFailover {
@@ -33,7 +35,7 @@ export class PublisherFailover {
   /** `api`: this agent's URL. */
   constructor(config: BorderConfig, api: string) {
     this.#config = config;
-    this.#api = usableApi(api) ?? api; // As heartbeats have it.
+    this.#api = usableApi(api) ?? api; // Heartbeats carry the URL in this normalised form.
   }
 
   /** True if this agent should publish out of turn. */
@@ -51,12 +53,15 @@ export class PublisherFailover {
     return this.#nextLookMs;
   }
 
-  /** This agent may not publish, or is first in the order anyway. */
+  /** Stops the checks, because this agent may not publish, or is first in the order anyway. */
   rest(): void {
     [this.#isNeeded, this.#wasOld, this.#nextLookMs] = [false, false, Infinity];
   }
 
-  /** This agent has published as the first, and another one now comes before it. It goes on until that one's heartbeat is there. */
+  /**
+   * Call it when another agent has moved ahead of this publisher in the order. This agent continues until that agent's
+   * heartbeat appears.
+   */
   handOver(): void {
     [this.#isNeeded, this.#isListening] = [true, false];
   }
@@ -70,13 +75,16 @@ export class PublisherFailover {
     return !this.#isNeeded;
   }
 
-  /** Asked whenever a heartbeat is due. True if this agent looks for another publisher instead of sending it. */
+  /**
+   * Call it whenever a heartbeat is due. Returns true if this agent should check for another publisher instead of
+   * sending it.
+   */
   isListening(): boolean {
     this.#isListening = this.#isNeeded && !this.#isListening;
     return this.#isListening;
   }
 
-  /** Undefined: the global tier does not know the region. */
+  /** Handles the result of a check. `heartbeat` is undefined if the router does not know the region. */
   onStanding(standing: PublishedHeartbeat | undefined): void {
     if (this.#nextLookMs === Infinity) return; // The answer belongs to an earlier check.
     const isOld = standing === undefined || standing.ageMs > this.#config.standInAfterMs;

@@ -1,12 +1,16 @@
-/** How much of its region a border sees. A member counts until it is evicted, whether it runs or not. */
+/**
+ * Majority checks for a region's publisher, which must not trust its own data too far during a network partition.
+ * `voters` are the members on the roster that have no recorded departure, whether or not they are running. A member
+ * therefore stops counting once its departure is recorded, even before it is evicted.
+ */
 import type { NodeId } from "@patina/base";
 
-/** True if at least half of the region's members are among `seen`. Two halves may both publish. */
+/** Whether at least half of the voters are among `seen`. After an even split, both halves qualify and may publish. */
 export function seesHalf(enlisted: readonly NodeId[], seen: ReadonlySet<NodeId>): boolean {
   return unseen(enlisted, seen) * 2 <= enlisted.length;
 }
 
-/** True if more than half are: no other part of the region can say the same. */
+/** Whether more than half of the voters are among `seen`, which only one side of a partition can claim. */
 export function seesMost(enlisted: readonly NodeId[], seen: ReadonlySet<NodeId>): boolean {
   const missing = unseen(enlisted, seen);
   return missing === 0 || missing * 2 < enlisted.length;

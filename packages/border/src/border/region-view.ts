@@ -1,4 +1,7 @@
-/** What a border reads about its region. An interface, since this package does not depend on the store. */
+/**
+ * The interface through which the publisher (`Border`) reads its region's members and apps, in order to publish the
+ * apps to the global index. The regional agent implements it, so that this package does not depend on the database.
+ */
 import type { Hlc } from "@patina/base";
 import type { PlacementClass } from "../summary.js";
 
@@ -17,18 +20,23 @@ export interface RegionView {
   readonly hasSynced: boolean;
   /** The version of the schema's definition of an app; undefined if there is none. */
   readonly definition: number | undefined;
-  /** The enlisted members without a recorded departure, whether they are up or not. */
+  /** The members on the roster that have no recorded departure, whether or not they are running. */
   voters(): readonly string[];
   /** All known members except this agent. */
   members(): readonly RegionMember[];
   /** All app names that occur in rows. */
   apps(): readonly string[];
-  /** `unreadable`: the schema's definition fails on this app's rows. */
+  /**
+   * The app's class, or undefined if the region lacks the app. `unreadable` means that the schema's definition fails on
+   * its rows.
+   */
   classOf(app: string): PlacementClass | "unreadable" | undefined;
-  /** The highest stamp of the app's rows, including deleted ones. Equal data gives the same number on every agent. */
+  /**
+   * The latest timestamp of the app's rows, including deleted ones. Equal data gives the same result on every agent.
+   */
   highWater(app: string): Hlc;
-  /** The highest stamp of all rows. */
+  /** The latest timestamp of all rows. */
   regionHighWater(): Hlc;
-  /** True if versions are missing that exist or that this agent's rows depend on. */
+  /** Whether this replica lacks transactions that are known to exist, or on which its rows depend. */
   hasGaps(): boolean;
 }

@@ -1,21 +1,27 @@
 /**
- * Checks what a border may write into the index: only rows of its own region, at a limited rate, not stamped in the future, and
- * not of an ended generation. A row stamped far ahead would beat every correct row until that time, and rows of a replaced
- * region would be served until the new region's next audit.
+ * Decides whether a router accepts a region's write to the global index. A publisher may write only its own region's
+ * rows, at a limited rate, without future timestamps, and not from a generation that a restore has replaced. A row with
+ * a timestamp far in the future would win against every correct row until that time. Rows from a replaced generation
+ * would be served until the restored region next audits the index.
  */
 import { type Hlc, hlcToMs, type Now } from "@patina/base";
 
 export interface AdmissionConfig {
-  /** The average and the peak rate per region. A large region's first publication takes a while. */
+  /**
+   * The sustained rate and the burst size for each region. A large region's first publication therefore takes a while.
+   */
   readonly rowsPerSecond: number;
   readonly rowsBurst: number;
-  /** Rows per region in the index. More than a border publishes, since two publishers of a full region may choose different apps. */
+  /**
+   * The most rows that a region may have in the index. It exceeds a publisher's own limit, because two publishers of a
+   * full region may choose different apps.
+   */
   readonly rowsMax: number;
-  /** How far a row's stamp may be ahead of this agent's clock. */
+  /** How far a row's timestamp may be ahead of this agent's clock. */
   readonly aheadMaxMs: number;
   /** How far a generation may be ahead of the last known one. Each restore adds one. */
   readonly generationStepMax: number;
-  /** Regions with a recorded rate. When full, the least recent one is dropped. */
+  /** The most regions whose rate is tracked. Beyond that, the least recently active region is forgotten. */
   readonly regionsMax: number;
 }
 
@@ -32,7 +38,7 @@ export interface Publication {
   readonly region: string;
   readonly generation: number;
   readonly stamps: readonly Hlc[];
-  /** Heartbeats only: when the border signed the request, in Unix ms by its own clock. */
+  /** For a heartbeat, when the publisher signed the request, in Unix ms by its own clock. */
   readonly sentMs?: number | undefined;
 }
 
@@ -68,7 +74,10 @@ export class Admission {
     this.#config = config;
   }
 
-  /** Undefined admits the publication. `holder` is the region of the sender's certificate; undefined where none is required. */
+  /**
+   * Returns why the publication is rejected, or undefined to accept it. `holder` is the region in the sender's
+   * certificate, or undefined if no certificate is required.
+   */
   judge(holder: string | undefined, what: Publication, known: KnownRegion, now: Now): Refusal | undefined {
     const { region, generation, stamps } = what;
     const { aheadMaxMs, generationStepMax, rowsMax } = this.#config;

@@ -1,9 +1,12 @@
 /**
- * Turns a publication into rows of the global tier's tables. A placement keeps its region's stamp, with generation and high-
- * water mark, so an old row never overwrites a newer one, whichever global agent receives it. A heartbeat is stamped with the
- * time it was sent, so a late or repeated one never overwrites a later one, but never with a time ahead of the receiving agent,
- * so that a wrong clock cannot block the row. Its age counts from the receiving agent's clock, since a border with a slow clock
- * would seem lost.
+ * Converts what a region publishes into row writes for the global index: one `placements` row per app, and a `regions`
+ * row for its heartbeat.
+ *
+ * A placement keeps the timestamp that its region gave it (the generation and the high-water mark), so an old row never
+ * overwrites a newer one, whichever router receives it. A heartbeat's timestamp is the time at which it was sent, so a
+ * delayed or repeated heartbeat never overwrites a later one. That timestamp is capped at the router's own time, so
+ * that a clock that is ahead cannot block the row. The heartbeat's age is measured by the router's clock, because a
+ * publisher with a slow clock would otherwise seem lost.
  */
 import { type Hlc, hlcFromMs, hlcToMs, type RowWrite, type SqlValue } from "@patina/base";
 import type { PlacementClass } from "../fib.js";

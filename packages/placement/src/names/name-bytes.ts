@@ -1,6 +1,7 @@
 /**
- * Names as bytes that sort as JavaScript's strings do. Each UTF-16 unit is written as UTF-8 writes a character. Real UTF-8 would sort
- * emoji differently, and would give two names with broken surrogates the same bytes.
+ * Encodes the names in a `NameTable` as bytes that sort in the same order as JavaScript strings. Each UTF-16 code unit
+ * is encoded separately, in the way that UTF-8 encodes a character. Real UTF-8 would sort emoji differently, and would
+ * give the same bytes to two names with different unpaired surrogates.
  */
 import { type Bytes, reserve } from "./page.js";
 
@@ -27,8 +28,12 @@ export function decodeName({ bytes, length }: Bytes): string {
   const units: number[] = [];
   for (let at = 0; at < length;) {
     const lead = bytes[at++] ?? 0;
-    let unit = lead < 0x80 ? lead : lead & 0x1f;
-    const more = lead < 0x80 ? 0 : lead < 0xe0 ? 1 : 2;
+    if (lead < 0x80) {
+      units.push(lead);
+      continue;
+    }
+    let unit = lead & 0x1f;
+    const more = lead < 0xe0 ? 1 : 2;
     for (let i = 0; i < more; i++) unit = (unit << 6) | ((bytes[at++] ?? 0) & 0x3f);
     units.push(unit);
   }

@@ -1,7 +1,8 @@
 /**
- * A sorted table from names to a few bytes each, for tens of millions of names. They lie in pages outside the JavaScript heap, so the
- * garbage collector sees one object for a hundred names. The table grows page by page, and never pauses to move everything.
- * It compares whole names and uses no hash, so it cannot take one name for another.
+ * A compact sorted map from names to a few bytes each, in which a router can hold tens of millions of apps. The entries
+ * are packed into pages outside the JavaScript heap (see `page.ts`), so the garbage collector sees one object per
+ * hundred names. The table grows one page at a time, and never pauses to move everything. It compares whole names
+ * rather than hashes, so it cannot mistake one name for another.
  */
 import { must } from "@patina/base";
 import { decodeName, encodeName } from "./name-bytes.js";
@@ -10,18 +11,22 @@ import { type Bytes, edit, emptyBytes, PageReader, reserve, split } from "./page
 /** A larger page is split. Larger pages have less overhead, and take longer to search. */
 const PAGE_BYTES_MAX = 4096;
 
+// Scratch space that all tables share, so that a search allocates nothing.
 const key = emptyBytes();
 const lastKey = emptyBytes();
 const place = new PageReader();
 
 export class NameTable {
-  /** Page `i` has the names from `#firsts[i]` up to the next page's. */
+  /** Page `i` holds the names from `#firsts[i]` up to, but not including, `#firsts[i + 1]`. */
   readonly #firsts = [""];
   readonly #pages = [emptyBytes()];
   /** Only the page that was edited last has room to grow. All others have their exact size. */
   #open: Bytes | undefined;
   #size = 0;
-  /** The last name of all, as long as names are only added after it. A load in their order then searches nothing. */
+  /**
+   * The greatest name in the table, known while names are only being appended. Loading sorted names then needs no
+   * search.
+   */
   #last: string | undefined;
 
   get size(): number {
@@ -35,7 +40,7 @@ export class NameTable {
     return place.seek(page, key) ? page.bytes.subarray(place.valueAt, place.end) : undefined;
   }
 
-  /** Undefined removes the name. Returns the value before. */
+  /** Sets the name's value, or removes the name if `value` is undefined. Returns the previous value. */
   set(name: string, value: Bytes | undefined): Uint8Array | undefined {
     const last = this.#last !== undefined && name > this.#last ? this.#last : undefined;
     const index = last === undefined ? this.#indexOf(name) : this.#pages.length - 1;
@@ -62,7 +67,8 @@ export class NameTable {
     const name = emptyBytes();
     encodeName(from, name);
     const first = this.#indexOf(from);
-    // The name that is found shares with `from` all that it shares with the name before it.
+    // The entry found omits a prefix that it shares with its predecessor. `from` sorts between the two, so `name`
+    // already holds that prefix.
     place.seek(this.#page(first), name);
     for (let index = first, { at } = place; index < this.#pages.length && names.length < count; index++, at = 0) {
       const { bytes, length } = this.#page(index);
@@ -89,7 +95,7 @@ export class NameTable {
     return low;
   }
 
-  /** Hands the buffer with spare room on to this page. */
+  /** Gives this page the buffer with spare room, and shrinks the previously edited page to its exact size. */
   #openPage(page: Bytes): void {
     const before = this.#open;
     this.#open = page;

@@ -1,22 +1,24 @@
 /**
- * A run of sorted names with their values, as bytes. Each entry leaves out the start that it shares with the name before it:
+ * Reads and edits one page of a `NameTable`: a sequence of sorted names with their values, packed into bytes. Names are
+ * prefix-compressed, so each entry omits the prefix that it shares with the previous name:
  *
  *   shared length │ length of the rest │ length of the value │ rest of the name │ value
  *
- * A length takes two bytes from 128 on. The shared length is always the longest possible, so a search can skip most entries unread.
+ * A length takes one byte below 128, and otherwise two. The shared prefix is always the longest possible, so a search
+ * can skip most entries without comparing their names.
  */
 import { assert } from "@patina/base";
 
-/** Two bytes hold a length up to this. */
+/** The largest length that fits into two bytes. */
 const LENGTH_MAX = 0x7fff;
 
-/** A buffer of which only the start counts. */
+/** A growable buffer, of which only the first `length` bytes are in use. */
 export interface Bytes {
   bytes: Uint8Array;
   length: number;
 }
 
-/** Reads entries one after the other. One reader is used again and again, so that a search allocates nothing. */
+/** A cursor over a page's entries. It is reused, so that a search allocates nothing. */
 export class PageReader {
   /** Where the entry, the rest of its name, its value and the next entry begin. */
   at = 0;
@@ -66,7 +68,7 @@ export class PageReader {
     return false;
   }
 
-  /** Turns the name of the entry before into that of this one. */
+  /** `name` holds the previous entry's name, and is updated to hold this entry's name. */
   completeName(bytes: Uint8Array, name: Bytes): void {
     name.length = this.shared;
     append(name, bytes, this.restAt, this.valueAt);
@@ -104,10 +106,13 @@ export function appendLength(to: Bytes, length: number): void {
 }
 
 const reader = new PageReader();
-/** What replaces the entries around an edit. */
+/** A scratch buffer for the bytes that an edit inserts. */
 const patch = emptyBytes();
 
-/** Puts, replaces or removes the key's entry. `place` has just sought the key in this page, with the result `isFound`. */
+/**
+ * Inserts, replaces or removes the key's entry. `cursor` must just have searched this page for the key, with the result
+ * `isFound`.
+ */
 export function edit(page: Bytes, place: PageReader, isFound: boolean, key: Bytes, value: Bytes | undefined): void {
   const { at, sharedBefore } = place;
   patch.length = 0;
@@ -117,6 +122,7 @@ export function edit(page: Bytes, place: PageReader, isFound: boolean, key: Byte
     append(patch, value.bytes, 0, value.length);
   }
   let keptFrom = isFound ? place.end : at;
+  // An insertion or a removal gives the next entry a new predecessor, and so a new shared prefix.
   if (keptFrom < page.length && isFound !== (value !== undefined)) {
     reader.read(page.bytes, keptFrom);
     keptFrom = shareAnew(isFound ? Math.min(sharedBefore, reader.shared) : place.sharedAfter, key);
@@ -129,7 +135,10 @@ export function edit(page: Bytes, place: PageReader, isFound: boolean, key: Byte
   page.length = length;
 }
 
-/** Cuts the second half off a page of several entries, and returns it. `first` gets its first name. */
+/**
+ * Splits off and returns the second half of a page, and writes that half's first name to `first`. A page with a single
+ * entry is not split.
+ */
 export function split(page: Bytes, first: Bytes): Bytes | undefined {
   for (let at = 0; at < page.length; at = reader.end) {
     reader.read(page.bytes, at);
@@ -147,8 +156,9 @@ export function split(page: Bytes, first: Bytes): Bytes | undefined {
 }
 
 /**
- * The reader's entry gets another predecessor. Writes its new start into the patch, taking the bytes that it no longer shares from
- * `name`, and returns from where its old bytes stay.
+ * Re-encodes the start of the reader's entry for a new predecessor, with which it shares `shared` bytes. The new start
+ * goes into `patch`, and bytes that are no longer shared are taken from `name`. Returns the offset from which the
+ * entry's old bytes can be kept.
  */
 function shareAnew(shared: number, name: Bytes): number {
   const { restAt, valueAt, end, shared: before } = reader;

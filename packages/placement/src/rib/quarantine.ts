@@ -1,8 +1,10 @@
 /**
- * Rows of the global tier that are kept out of the map, each with its reason and the last valid state that the map keeps
- * serving. Plain data, so it survives a restart.
+ * Holds the rows of the global index that a router keeps out of its in-memory map, so that one bad row cannot break
+ * every router. Each entry has the reason, and the row's last valid state, which the map keeps serving. Entries are
+ * plain data, so that they can be saved across a restart.
  *
- * A row that was being processed when the process ended stays here until it changes, even if it looks valid.
+ * A row that was being applied when the process crashed is a "suspect". It stays in quarantine until it changes, even
+ * if it looks valid.
  */
 import type { Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
@@ -21,7 +23,10 @@ export interface QuarantinedRow<T = Route | RegionState> {
   readonly lastGood: T | undefined;
 }
 
-/** Listed rows. Beyond this only their number is known, and their last valid states stay in the map until a restart. */
+/**
+ * The most rows that are listed. Further rows are only counted, and their last valid states stay in the map until a
+ * restart.
+ */
 const QUARANTINED_MAX = 1000;
 
 export class Quarantine {
@@ -68,7 +73,7 @@ export class Quarantine {
     return this.#find(row)?.lastGood;
   }
 
-  /** True if this state of the row is new here. */
+  /** Quarantines a row. Returns false if it was already listed with the same state and reason. */
   put(row: QuarantinedRow): boolean {
     const id = idOf(row);
     const known = this.#rows.get(id);
@@ -79,7 +84,7 @@ export class Quarantine {
     return true;
   }
 
-  /** The row is valid again, or was deleted. True if it was here. */
+  /** Releases a row that is valid again or was deleted. Returns whether it was in quarantine. */
   release(row: RowName): boolean {
     const known = this.#find(row);
     if (known === undefined) return false;
@@ -87,7 +92,7 @@ export class Quarantine {
     return this.#rows.delete(idOf(row));
   }
 
-  /** Called for every processed row, and the quarantine is almost always empty. */
+  /** This runs for every row, so it skips computing the id when the quarantine is empty, as it almost always is. */
   #find(row: RowName): QuarantinedRow | undefined {
     return this.#rows.size === 0 ? undefined : this.#rows.get(idOf(row));
   }

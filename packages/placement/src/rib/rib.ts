@@ -1,8 +1,10 @@
 /**
- * Keeps the router's map current from the global tier's tables, row by row, and tracks the regions' heartbeats. It reads only
- * local tables, so it works before any network does.
+ * Keeps a router's in-memory map of apps (`Fib`) in step with the global index tables, and tracks the regions'
+ * heartbeats. The name comes from IP routing, where the routing information base (RIB) feeds the forwarding table. Each
+ * row is validated, and noted in a journal while it is applied, so that a row that crashes the process can be
+ * quarantined at the next start. Only local tables are read, so the map loads without any network.
  *
- *   row ──switched off?──► checked ──valid──► journal ──► map, and its followers
+ *   row ──switched off?──► checked ──valid──► journal ──► map, and its listeners
  *                │            └──invalid──► quarantine: the map keeps the row's last valid state, and its region is told
  *                └──► the map keeps its present state
  */
@@ -14,7 +16,7 @@ import { appsOfEntry, batchOf, type RowClock, stateOf } from "./row-state.js";
 import { type Judged, judgePlacement, judgeRegion, type PlacementRow, REGION_NAME, type RegionRow } from "./rows.js";
 import { switchedOff, type Switches } from "./switches.js";
 
-/** An unchecked row, with the origin that wrote it. A placement's clock is that of its region. */
+/** An unchecked row, with the origin that wrote it. A placement's timestamp comes from its region. */
 export type StoredPlacement = PlacementRow & { readonly origin: SqlValue };
 export type StoredRegion = RegionRow & {
   readonly epoch: SqlValue;
@@ -39,21 +41,21 @@ export interface RibRows {
   /** The rows of one app, ordered by region. */
   placements(app: string): readonly StoredPlacement[];
   /**
-   * At most `appsMax` next apps with all their rows, ordered by app and region. `after` is the previous page's `next`; without it, the first
-   * page.
+   * The next `appsMax` apps with all their rows, ordered by app and region. `after` is the previous page's `next`, or
+   * undefined for the first page.
    */
   placementsPage(after: PageEnd | undefined, appsMax: number): PlacementsPage;
   /** Ordered by region; only one if `region` is given. */
   regions(region?: string): readonly StoredRegion[];
 }
 
-/** Records which rows are being processed, even if the process ends meanwhile. */
+/** Records which rows are being applied. After a crash, `interrupted` has the entries that were in progress. */
 export interface TakingJournal {
   readonly interrupted: readonly string[];
   during(states: readonly string[], take: () => void): void;
 }
 
-/** Apps per step, at most, while the map is loaded. A load holds only these in memory beside the map. */
+/** The most apps that one step of a load reads, and so holds in memory in addition to the map. */
 const LOAD_APPS = 500;
 
 export interface RibOptions {
@@ -66,7 +68,7 @@ export interface RibOptions {
   readonly onQuarantined: (row: QuarantinedRow) => void;
 }
 
-/** A row with its verdict. */
+/** A row's identity, with the result of its validation. */
 interface Told<T> extends RowName, RowClock {
   readonly origin: string;
   readonly judged: Judged<T>;
@@ -81,7 +83,10 @@ export class Rib {
   readonly #options: RibOptions;
   readonly #followers = new Set<(app: string) => void>();
   readonly #regionFollowers = new Set<(region: string) => void>();
-  /** By region, the parts with rows that the map has not taken, and that the quarantine does not list. A reload finds them anew. */
+  /**
+   * For each region, the checksum parts that contain a row which is neither applied nor listed in the quarantine. A
+   * reload recomputes them.
+   */
   #ignored = new Map<string, Set<number>>();
 
   constructor(options: RibOptions) {
@@ -89,20 +94,20 @@ export class Rib {
     this.quarantine = options.quarantine;
   }
 
-  /** Calls `listener` for every app whose routes change, during the change. An error that it throws ends the process. */
+  /** Calls `onApp` for every app whose routes change, during the change. If it throws, the process exits. */
   follow(onApp: (app: string) => void): () => void {
     this.#followers.add(onApp);
     return () => this.#followers.delete(onApp);
   }
 
-  /** Calls `listener` after a region's own row was taken. */
+  /** Calls `listener` after a region's heartbeat row has been applied. */
   followRegions(listener: (region: string) => void): void {
     this.#regionFollowers.add(listener);
   }
 
   /**
-   * The sums of the region's rows in `count` parts. They are those of the map. A part in which the table may differ from the map has
-   * none, so that the region's border reads and repairs it.
+   * Checksums of the region's routes in the map, divided into `count` parts. A part in which the table may differ from
+   * the map is null, so that the region's publisher reads and repairs that part.
    */
   sumsOf(region: string, count: number): (number | null)[] {
     const sums: (number | null)[] = this.fib.sumsOf(region, count);
@@ -118,10 +123,11 @@ export class Rib {
     for (const _ of this.reloading());
   }
 
-  /** Loads all rows in steps, for a process that is serving, after a switch was turned on again. */
+  /** Loads all rows in steps, so that the process can keep serving. This is needed after a switch is turned back on. */
   *reloading(): Generator<void, void, undefined> {
     const { rows } = this.#options;
-    // Quarantined rows that were deleted while this process did not run.
+    // A quarantined row that the load does not find was deleted while this process was down, and is released at the
+    // end.
     const unseen = new Map(this.quarantine.list().map((row) => [idOf(row), row]));
     const see = (name: RowName): void => {
       if (unseen.size > 0) unseen.delete(idOf(name));
@@ -146,8 +152,9 @@ export class Rib {
   }
 
   /**
-   * Goes through the map's apps after `checked`, up to the last app of a page, or to the end for the last page. Those that the page
-   * lacks are read again: they may have returned between two steps, or SQLite may sort them into another page. Returns how far it got.
+   * Removes deleted apps from the map. It walks the map's apps after `checked`, up to the page's last app, or to the
+   * end for the last page. An app that the page lacks is read again rather than just removed, because it may have
+   * returned between two steps, or SQLite may sort it into another page. Returns the last app checked.
    */
   *#reloadingGone(
     checked: string,
@@ -165,8 +172,8 @@ export class Rib {
   }
 
   /**
-   * Rows that were being processed when the process ended are loaded first, one app at a time. If one of them ends the process
-   * again, the next start knows which.
+   * Rows that were being applied when the process crashed are loaded first, one app at a time. If one of them crashes
+   * the process again, the next start knows which it was.
    */
   #takeInterrupted(): ReadonlySet<string> {
     const { rows, journal } = this.#options;
@@ -196,12 +203,15 @@ export class Rib {
     this.#takeApp([app, told], changed);
   }
 
-  /** Names each row in the journal. `changed`: regions whose rows changed; all if undefined. */
+  /**
+   * Applies one app, and journals each changed row. `changed` lists the regions whose rows changed, and defaults to
+   * all.
+   */
   #takeApp([app, rows]: ToldApp, changed?: ReadonlySet<string>): void {
     this.#take([[app, rows]], rows.filter(({ region }) => changed?.has(region) !== false).map(stateOf));
   }
 
-  /** Names only the apps in the journal, which saves a fifth of a load's time. */
+  /** Applies many apps, and journals only their names, which saves a fifth of a load's time. */
   #takeApps(apps: readonly ToldApp[]): void {
     if (apps.length > 0) this.#take(apps, [batchOf(apps.map(([app]) => app))]);
   }
@@ -224,6 +234,7 @@ export class Rib {
     }
     const switches = this.#options.switches();
     if (switches.tables.length + switches.origins.length === 0) return routes;
+    // Deletions are ignored too while the table or the region is switched off.
     const kept = this.fib.lookup(app).filter(({ region }) => {
       const isOff = switchedOff(switches, { table: "placements", region, origin: "" }) !== undefined;
       return isOff && !rows.some((row) => row.region === region);
@@ -276,7 +287,7 @@ export class Rib {
   }
 }
 
-/** True if the row is a valid placement, and counts in the sums as the route in the map does. */
+/** Whether the row is a valid placement with the same checksum as the route that is already in the map. */
 function isInPlace(judged: Judged<Route | RegionState>, inPlace: Route | RegionState | undefined): boolean {
   if ("bad" in judged || !("class" in judged.good) || inPlace === undefined || !("class" in inPlace)) return false;
   return judged.good.class === inPlace.class && judged.good.generation === inPlace.generation;

@@ -1,4 +1,8 @@
-/** The entries of the journal: one state of one row of the global tier, as the quarantine names it too, or a batch of apps. */
+/**
+ * Encodes and decodes the entries of a router's crash journal. A router notes each index row in the journal while it
+ * applies the row, so that it can quarantine the row after a crash. An entry names either one version of one row, in
+ * the form that the quarantine also uses, or a whole batch of apps.
+ */
 import type { SqlValue } from "@patina/base";
 import type { RowName } from "./quarantine.js";
 
@@ -9,7 +13,7 @@ export interface RowClock {
 
 const BATCH = "apps";
 
-/** A changed row gets another name. */
+/** Identifies one version of a row. The result changes whenever the row does. */
 export function stateOf({ table, app, region, epoch, hlc }: RowName & RowClock): string {
   return JSON.stringify([table, app ?? null, region, String(epoch), String(hlc)]);
 }
@@ -18,14 +22,18 @@ export function batchOf(apps: readonly string[]): string {
   return JSON.stringify([BATCH, ...apps]);
 }
 
-/** None for a region's row, and for an invalid entry. */
+/** The apps that an entry names. A region's heartbeat row and an invalid entry name none. */
 export function appsOfEntry(entry: string): string[] {
   const [kind, ...rest] = fieldsOf(entry);
-  const apps = kind === BATCH ? rest : kind === "placements" ? rest.slice(0, 1) : [];
+  if (kind !== BATCH && kind !== "placements") return [];
+  const apps = kind === BATCH ? rest : rest.slice(0, 1);
   return apps.filter((app) => typeof app === "string");
 }
 
-/** The rows to blame for the end of a process: those of the journal, if they belong to one app or are one region's own. */
+/**
+ * The entries to blame for a crash. They are blamed only if they all belong to one app, or to one region's heartbeat
+ * row.
+ */
 export function suspectsIn(entries: readonly string[]): readonly string[] {
   const fields = entries.map(fieldsOf);
   const owners = new Set(fields.map(([table, app]) => JSON.stringify([table, app])));

@@ -1,6 +1,6 @@
 /**
- * Checks rows of the global tier before they enter the map. Their writers checked them, too; but without this check one invalid
- * row would break all routers at once.
+ * Validates rows of the global index before they enter a router's in-memory map. Their writers have validated them too,
+ * but every router receives every row, so without this check one invalid row would break all routers at once.
  */
 import { appNameProblem, type Hlc, HLC_MAX, type SqlValue, usableApi } from "@patina/base";
 import type { Route } from "../fib.js";
@@ -8,7 +8,7 @@ import type { RegionState } from "../grade.js";
 import type { Location } from "../near.js";
 
 export const REGION_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
-/** Reuses one string per word, since millions of rows share them. */
+/** Routes use these constants instead of the strings read from rows, so that millions of routes share two strings. */
 const CLASSES = ["serving", "standby"] as const;
 const APIS_MAX = 64;
 

@@ -1,6 +1,7 @@
 /**
- * What an operator has switched off at this router: rows to ignore, and features. The map keeps its present state of such rows.
- * Switches work without gossip, regions or a restart.
+ * Defines a router's emergency switches. An operator can turn off features, or make the router ignore the index rows of
+ * a table or a writer, in which case its map keeps their present state. Switches are local to the router, so they work
+ * without gossip, without the regions, and without a restart.
  */
 export const FEATURES = ["hedge", "kept", "probe", "query", "watch", "dns"] as const;
 export type Feature = (typeof FEATURES)[number];
@@ -15,7 +16,7 @@ export interface Switches {
 
 export const NOTHING_OFF: Switches = { tables: [], origins: [], features: [] };
 
-/** Entries per list. */
+/** The most entries in each list of switches. */
 export const SWITCHES_MAX = 100;
 
 /** Why a row is ignored; undefined if it is not. */

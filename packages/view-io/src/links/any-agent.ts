@@ -1,18 +1,22 @@
-/** Sends a request that only reads to some agent of a cluster, with the link's knowledge of their health. */
+/**
+ * Sends a read-only HTTP request to any working agent of another cluster, for example when a router forwards a query to
+ * a region. It chooses agents by what the existing link to that cluster knows about their health, and fails over
+ * between them.
+ */
 import { AppError } from "@patina/base";
 import { defaultLinkConfig, type Link } from "@patina/view";
 
 export interface AnyAgentOptions<T> {
-  /** Whether another agent may do better after this error. Default: after any. */
+  /** Whether this error is specific to one agent, so that another is worth trying. By default, every error is. */
   readonly isOfOneAgent?: (thrown: unknown) => boolean;
-  /** After an answer that is not whole, further agents are asked. The first answer counts if none is whole. */
+  /** If a response is incomplete, further agents are asked. If all are incomplete, the first response is returned. */
   readonly isWhole?: (answer: T) => boolean;
 }
 
 /**
- * Begins with the most promising agent. The link asks its agents at the same time; if another one answers first, that one gets the
- * request too. So a slow request runs once, and a frozen agent costs milliseconds. The signal aborts the attempts that have lost.
- * Throws the last error if none succeeds.
+ * Starts with the most promising agent, and pings the link at the same time. If a different agent answers the ping
+ * first, it gets the request too. A slow request therefore runs only once, while a frozen agent costs only
+ * milliseconds. The signal `lost` aborts an attempt when another has won. Throws the last error if no attempt succeeds.
  */
 export async function requestAny<T>(
   link: Pick<Link<unknown>, "agents" | "ask">,

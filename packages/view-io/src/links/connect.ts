@@ -1,4 +1,8 @@
-/** Opens the connections of links: a WebSocket, or polling if the agent has none to offer. */
+/**
+ * Opens the network connections for links, over which a router subscribes to apps in a region, or a worker subscribes
+ * at a router. A connection is normally a WebSocket that carries lines of JSON. If the other agent accepts no more
+ * sockets, the connection falls back to polling its HTTP routes.
+ */
 import type { Socket } from "node:net";
 import { socketOptions } from "@patina/api";
 import { messageOf } from "@patina/base";
@@ -9,7 +13,7 @@ import { LINK_PATH } from "./link-socket.js";
 import { type PolledAgent, PollingChannel } from "./polling-channel.js";
 import { polledRegion, polledRouter } from "./released-routes.js";
 
-/** An agent that has reached its limit of sockets answers 429, and its readers then poll it. */
+/** The status with which an agent rejects a WebSocket because it has reached its limit of sockets. */
 const FULL_STATUS = 429;
 /** A larger message closes the link. */
 const MESSAGE_BYTES_MAX = 256 << 20;
@@ -19,7 +23,10 @@ export const connectToRouters: Connect<AnyPart> = (api, events) => new SocketCha
 
 class SocketChannel<Part> implements Channel {
   readonly #events: ChannelEvents<Part>;
-  /** Requests from before the handshake has ended. The link closes a connection that stays silent. */
+  /**
+   * Requests that wait for the handshake. The queue needs no limit, because the link closes a connection that does not
+   * respond.
+   */
   #early: LinkRequest[] = [];
   #send: (request: LinkRequest) => void = (request) => void this.#early.push(request);
   #close: (() => void) | undefined;
@@ -98,12 +105,12 @@ class SocketChannel<Part> implements Channel {
   }
 }
 
-/** The reason in a problem document, such as a refused certificate. */
+/** Reads the reason from an error response, such as a rejected certificate. */
 async function detailOf(response: AsyncIterable<Buffer>): Promise<string> {
   try {
     for await (const first of response) return `: ${(JSON.parse(first.toString()) as { detail: string }).detail}`;
   } catch {
-    // The status alone has to do.
+    // The body has no readable reason, so only the status is reported.
   }
   return "";
 }

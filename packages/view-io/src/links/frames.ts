@@ -1,4 +1,7 @@
-/** Joins the lines of one moment into one WebSocket message, since each message costs a system call at both ends. */
+/**
+ * Batches the JSON lines that agents send each other over a link. Lines that are added in the same synchronous run of
+ * code go out as one WebSocket message, because each message costs a system call at both ends.
+ */
 
 /** A longer frame is sent at once. */
 const FRAME_CHARS = 64 << 10;

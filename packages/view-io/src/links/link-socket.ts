@@ -1,4 +1,8 @@
-/** Serves `/v1/link`: the WebSocket on which a router follows a region's apps, or a worker those of a router. */
+/**
+ * Serves `/v1/link`, the WebSocket over which a router subscribes to a region's apps, or a worker subscribes at a
+ * router. It passes each request line to the agent's feed, which sends the apps. It also keeps one subscriber from
+ * exhausting the agent's memory or time.
+ */
 import type { ApiSocket, SocketHandler } from "@patina/api";
 import { monotonicMs } from "@patina/system";
 import type { Feed, FeedReader } from "@patina/view";
@@ -6,17 +10,23 @@ import { Frames } from "./frames.js";
 import { requestIn } from "./requests.js";
 
 export const LINK_PATH = "/v1/link";
-/** Links join the two tiers. */
+/** Agents of other clusters ("guests") may connect, because links run between regions and the global tier. */
 const NEED = { right: "read", isForGuests: true } as const;
 
-/** Unread bytes of one reader. Beyond this its changes wait, and only the latest state of each app is sent. */
+/**
+ * If a subscriber has more unread bytes than this, its changes wait, and it later gets only each app's latest state.
+ */
 const BUFFERED_BYTES_MAX = 4 << 20;
-/** A reader with so many sends requests and reads nothing, and is closed. It leaves room for the largest app of a reader of 0.2.0. */
+/**
+ * A subscriber with this many unread bytes is sending requests without reading, and is disconnected. The limit leaves
+ * room for the largest app, which a subscriber of 0.2.0 gets in one line.
+ */
 const CLOSED_BYTES = 64 << 20;
-/** Twice a frame and a question of the longest names. */
+/** Twice the size of a full batch of lines plus a request with the longest app names. */
 const MESSAGE_BYTES_MAX = 1 << 20;
-/** Requests are handled in slices of time. A reader with more waiting than this is closed. */
+/** Requests are handled in time slices of this length. */
 const SLICE_MS = 2;
+/** A subscriber with more unhandled input than this is disconnected. */
 const WAITING_CHARS_MAX = 16 << 20;
 
 export function linkSocket(feed: Feed): SocketHandler {
@@ -41,7 +51,9 @@ function serve(feed: Feed, socket: ApiSocket): void {
   });
 }
 
-/** The messages of one reader. However many lines they have, other callers get their turn. */
+/**
+ * Queues one subscriber's messages, and handles their lines in time slices, so that they do not block other clients.
+ */
 class Inbox {
   chars = 0;
   readonly #reader: FeedReader;

@@ -1,6 +1,7 @@
 /**
- * Stands in for the link of an agent that has none: it reads the followed apps over HTTP, in turn. The ages stay true, and changes come
- * later than on a link.
+ * Emulates a link's WebSocket by polling, for an agent that accepts no more sockets. It takes the same requests, reads
+ * the subscribed apps over HTTP in turn, and reports those that have changed. Changes arrive later than over a socket,
+ * but the reported ages remain correct.
  */
 import { asAppError, messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
@@ -24,12 +25,15 @@ interface Polled {
   text: string | undefined;
 }
 
-/** Requests at a time: for questions, and as many for followed apps. */
+/** The most concurrent HTTP requests for `ask` messages, and the same number again for polls. */
 const REQUESTS_MAX = 8;
-/** Apps that are read after each question of the link. Further ones wait for the next. */
+/** The most apps that are polled after each `ask`. The rest wait for the next one. */
 const POLLED_MAX = 128;
 const POLL_EVERY_MS = 250;
-/** A link asks its agent more often. An unused channel has no socket whose end would tell it that the agent has been upgraded. */
+/**
+ * An unused channel closes after this time, so that the next connection tries a WebSocket again. It has no socket whose
+ * closing would reveal that the agent has restarted. A link that uses the channel pings more often than this.
+ */
 const UNUSED_MAX_MS = 5000;
 
 export class PollingChannel<Part> implements Channel {
@@ -51,7 +55,7 @@ export class PollingChannel<Part> implements Channel {
 
   send(request: LinkRequest): void {
     if (!this.#isClosed) this.#unused.refresh();
-    // It sends whole rows, and no marks. So it has no use for the other requests.
+    // Other requests are ignored, because polling always returns whole rows and needs no acknowledgements.
     if ("ask" in request) this.#guard(this.#answer(request));
     else if ("follow" in request) {
       this.#followed.set(request.follow, { readMs: monotonicMs(), text: undefined });
@@ -115,7 +119,7 @@ export class PollingChannel<Part> implements Channel {
     if (text !== before.text) this.#reply(reply);
   }
 
-  /** An error of one app is that app's failure. Throws if the agent does not answer. */
+  /** Returns an error about one app as that app's failure, but throws if the agent is unreachable. */
   async #read(app: string, wait: PolledQuestion): Promise<{ reply: AppReply<Part>; waited?: boolean | undefined }> {
     try {
       const { part, waited } = await this.#agent.read(app, { ...wait, without: this.#without });
@@ -134,7 +138,7 @@ export class PollingChannel<Part> implements Channel {
     const follow = async (): Promise<void> => {
       for await (const reply of this.#agent.all?.(all.over.signal) ?? []) {
         all.heardMs = monotonicMs();
-        // Followed apps are polled. Two ways for one app could overtake each other.
+        // Skip the apps that are polled, because updates from two sources could arrive out of order.
         const polled = reply !== undefined && "app" in reply ? this.#followed.get(reply.app) : undefined;
         if (reply !== undefined && polled?.text === undefined) this.#reply(reply);
       }

@@ -1,4 +1,8 @@
-/** What a link needs, from the HTTP routes of an agent that accepts no more sockets. */
+/**
+ * Reads apps from an agent's ordinary HTTP routes, and converts them to the form in which a link's WebSocket would
+ * deliver them. `PollingChannel` uses these adapters when the agent accepts no more sockets. There is one for an agent
+ * of a region, and one for a router.
+ */
 import { errorOf, PatinaClient } from "@patina/api";
 import { API, urlOf } from "@patina/contract";
 import { defaultViewConfig, type FleetPart, type LinkReply, type RegionPart } from "@patina/view";
@@ -6,7 +10,10 @@ import type { PolledAgent } from "./polling-channel.js";
 
 /** Longer than a router takes to ask its regions. */
 const TIMEOUT_MS = 3000;
-/** More would make a large app's every change slow, so those are only read when the usual page is not enough. */
+/**
+ * The number of machines requested at first. A higher limit makes every change of a large app slow, so it is used only
+ * if this one truncates the app.
+ */
 const PAGE = 1000;
 
 interface InstancesDocument extends RegionPart {
@@ -24,7 +31,8 @@ interface CatalogLine extends Pick<RegionPart, "hosts" | "moves" | "out" | "left
 export function polledRegion(api: string): PolledAgent<RegionPart> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   const instances = async (app: string, query: Record<string, string>): Promise<InstancesDocument> =>
-    client.request(urlOf(API.listInstances, { path: { app }, query }), { accept: [404] }); // Its error has the generation.
+    // A 404 is accepted because its body includes the generation.
+    client.request(urlOf(API.listInstances, { path: { app }, query }), { accept: [404] });
   return {
     async status() {
       const [{ generation }, isReady] = await Promise.all([client.call(API.getBorder), readinessOf(client)]);
@@ -53,7 +61,8 @@ export function polledRegion(api: string): PolledAgent<RegionPart> {
       }) as AsyncIterable<CatalogLine>) {
         const { app, instances: machines, synced } = line;
         generation = line.generation ?? generation;
-        // The stream has no classes. The index has them, so here one only says that the region has the app.
+        // The stream does not report an app's class. Routers take that from the index, so `serving` here only means
+        // that the region has the app.
         const part = { generation, class: machines ? ("serving" as const) : null, machines: machines ?? [] };
         if (app !== undefined) yield { app, part: { ...part, ...only(line, ["hosts", "moves", "out", "left_out"]) } };
         else yield synced ? { whole: true } : undefined;

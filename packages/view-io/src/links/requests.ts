@@ -1,4 +1,7 @@
-/** Reads the requests of a link, which anybody with the right to read may send. */
+/**
+ * Parses and validates the requests that arrive on `/v1/link`, the WebSocket over which agents subscribe to apps. Any
+ * client with the `read` permission can open that socket, so every name and list has a size limit.
+ */
 import type { LinkRequest } from "@patina/view";
 import { z } from "zod";
 
@@ -6,7 +9,7 @@ const ASK_APPS_MAX = 1000;
 const COLUMNS_MAX = 100;
 
 const name = z.string().max(1024);
-/** By the field that tells them apart. Trying each shape in turn would cost ten times as much. */
+/** Each request's schema, by the field that identifies it. Trying the schemas in turn would take ten times as long. */
 const SHAPES: readonly (readonly [string, z.ZodType<LinkRequest>])[] = Object.entries({
   ask: z.object({
     ask: z.number(),
@@ -24,7 +27,10 @@ const SHAPES: readonly (readonly [string, z.ZodType<LinkRequest>])[] = Object.en
   columns: z.object({ columns: z.array(name).max(COLUMNS_MAX) }),
 });
 
-/** Undefined for a line that is no request of this release. It is ignored, since a later release may send it. */
+/**
+ * Returns undefined for a line that this release does not understand. The caller ignores it, because a later release
+ * may have sent it.
+ */
 export function requestIn(line: string): LinkRequest | undefined {
   if (!line.trimStart().startsWith("{")) return undefined;
   try {

@@ -1,11 +1,12 @@
 /**
- * Watches apps across all regions:
+ * Streams the changes of an app, in all regions, to an HTTP client. There are two ways to watch. This file serves the
+ * first, and `watch-socket.ts` the second:
  *
- *   GET /v1/apps/:app/watch?from=TOKEN   one app, as NDJSON
+ *   GET /v1/apps/:app/watch?from=TOKEN   one app, as NDJSON (on a worker, with `everywhere=true`)
  *   GET /v1/watch                        many apps on one WebSocket: {"watch": APP, "from": TOKEN} and {"unwatch": APP}
  *
- * A worker serves the first with `everywhere=true`. Both start with a snapshot, or after `from` with the missed changes, and continue with every change. `watch-socket.ts` has
- * the second. With `ages=true`, the first also sends the list's age after each group of changes, and as its keep-alive.
+ * Both start with a snapshot, or with the changes missed since `from`, and then send every change. With `ages=true`,
+ * the first also sends the list's age after each group of changes, and as its keep-alive.
  */
 import { leaseOf } from "@patina/api";
 import { monotonicMs } from "@patina/system";
@@ -15,11 +16,14 @@ import { stream } from "hono/streaming";
 import { watchQuestion } from "../list-question.js";
 import type { Watches } from "./watches.js";
 
-/** A space before the next line disturbs no reader of JSON, as in live queries. */
+/** As in live queries, the default keep-alive is a space, which JSON parsers ignore before the next line. */
 const KEEP_ALIVE_MS = 4000;
-/** A client leaves this agent after such a silence. The agent may be lost with a region, whose loss others report by then. */
+/**
+ * Tells clients to switch to another agent after this much silence. If this agent is lost with its region, other agents
+ * report that loss by then.
+ */
 const SILENT_MAX_MS = 10_000;
-/** All watchers of an app are sent the same bytes, so those that do not read share one copy. */
+/** Each event is encoded once, so that slow watchers share one copy of it in memory. */
 const encoded = new WeakMap<WatchLine, Uint8Array>();
 
 function bytesOf(line: WatchLine): Uint8Array {
@@ -58,14 +62,15 @@ export async function streamWatch(
       isWriting = false;
     };
     try {
-      // A watch that resumes may have missed nothing.
+      // Send the age at once, because a resumed watch may have no events to catch up on.
       if (hasAges && watcher.ageMs() !== undefined) await write(ageLine());
       while (await watcher.ready()) {
         const pieces = [...watcher.take().map(bytesOf), ...(hasAges ? [ageLine()] : [])];
         for (const piece of pieces) await write(piece);
       }
     } catch {
-      // Released clients know no line for an error. They return when the stream ends, and learn the reason if it still holds.
+      // Released clients do not understand an error line. They reconnect when the stream ends, and get the error then
+      // if it persists.
     } finally {
       clearInterval(keepAlive);
       watcher.close();

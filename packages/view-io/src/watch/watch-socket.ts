@@ -1,6 +1,7 @@
 /**
- * Serves `/v1/watch`: many apps on one WebSocket. Events for a client that does not read are limited, so its watches lag. A
- * client that keeps sending invalid messages is disconnected.
+ * Serves `/v1/watch`, on which a client watches the changes of many apps over one WebSocket. Only a limited amount of
+ * data is buffered for a client that does not read, after which its watches fall behind. If such a client also keeps
+ * sending invalid messages, it is disconnected.
  */
 import { type ApiSocket, assertOwnApp, type Caller, problemOf, type SocketHandler } from "@patina/api";
 import { asAppError, AppError } from "@patina/base";
@@ -9,7 +10,7 @@ import { z } from "zod";
 import { watchQuestion } from "../list-question.js";
 import type { Watcher, Watches } from "./watches.js";
 
-/** Watched apps per socket. */
+/** The most apps that one socket may watch. */
 const APPS_PER_SOCKET_MAX = 500;
 /** Includes watches that were ended by the client but are still opening or sending. */
 const WATCHES_PER_SOCKET_MAX = 2 * APPS_PER_SOCKET_MAX;

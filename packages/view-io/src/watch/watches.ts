@@ -1,7 +1,8 @@
 /**
- * The watched apps of this agent. All clients with one question about an app share one history of its changes, which come from the view. After the last client
- * has left, a watch continues for a while, so that the client can resume. Callers share the limits: at a full agent, the one
- * with the most gives way.
+ * Manages this agent's watches, which stream an app's changes to clients. Clients that watch the same app with the same
+ * filters (a "question") share one history of events. After the last client leaves, the watch lingers for a while, so
+ * that the client can resume. The limits are shared fairly: when the agent is full, the caller with the most watches
+ * loses one to make room.
  */
 import { AppError, asAppError, Shares } from "@patina/base";
 import type { Viewpoint } from "@patina/placement";
@@ -12,11 +13,17 @@ import { settled } from "../settled.js";
 import { systemClock } from "../system-clock.js";
 
 export const defaultWatchLimits = {
-  /** Watched apps, with one for each different question; the questions about one app; and clients. A caller that has its share of them gets `too-many`. */
+  /**
+   * The limits on distinct watches (one per app and question), on questions per app, and on connected watchers. At a
+   * limit, a caller that already has its fair share gets `too-many`.
+   */
   appsMax: 2000,
   questionsPerAppMax: 64,
   watchersMax: 10_000,
-  /** The histories of all apps, in equal parts. Watchers that have missed more get `lagged`. */
+  /**
+   * The total size of all histories, which is divided equally. A watcher that has missed more than its history holds
+   * gets `lagged`.
+   */
   historiesCharsMax: 64 << 20,
 };
 
@@ -28,7 +35,10 @@ const TURN_MS = 20;
 const ASK_ANOTHER = "Watch at another agent.";
 
 export interface Watcher {
-  /** Resolves once there are events, or with false when the watch was closed. Throws why the agent has ended it. */
+  /**
+   * Resolves to true once there are events, or to false when the watch is closed. Rejects if the agent has ended the
+   * watch with an error.
+   */
   ready(): Promise<boolean>;
   /** The events since the last call, or `lagged` and a snapshot. Call it only when they can be sent. */
   take(): readonly WatchLine[];
@@ -38,10 +48,10 @@ export interface Watcher {
 }
 
 interface WatchedApp {
-  /** By their JSON. */
+  /** The app's watches, by the JSON of their question. */
   readonly questions: Map<string, Watched>;
   readonly shares: Shares<Watched>;
-  /** Those that lack a change, the one that has waited longest first. */
+  /** The watches that need an update, starting with the one that has waited longest. */
   readonly due: Set<Watched>;
   readonly stop: () => void;
 }
@@ -53,7 +63,7 @@ interface Watched {
   readonly watch: AppWatch;
   readonly watchers: Set<OpenWatcher>;
   readonly regions: readonly string[] | undefined;
-  /** What the latest update was made of. */
+  /** The snapshot from which the latest update was built. */
   seen?: Seen;
   /** Set while a change of the app waits for its update: the time up to which the watch has every change. */
   currentAtMs?: number | undefined;
@@ -119,7 +129,10 @@ export class Watches {
     }
   }
 
-  /** Nobody gives way before it is certain that this caller gets in. */
+  /**
+   * Admits a watcher. All checks that can throw come first, so that nobody is displaced for a caller that is then
+   * rejected.
+   */
   #enter(app: string, question: WatchQuestion, share: string): [Watched, OpenWatcher] {
     const { watchersMax } = this.#limits;
     const [key, ofWatchers] = [JSON.stringify(question), `${watchersMax} watches are open`];
@@ -137,7 +150,7 @@ export class Watches {
     return [watched, watcher];
   }
 
-  /** The question that has to give way to a new one, if a limit is reached. Throws `too-many`. */
+  /** If a limit is reached, returns the watch to displace for a new one. Throws `too-many`. */
   #roomFor(app: string, share: string): { readonly loser: Watched; readonly why: string } | undefined {
     const { appsMax, questionsPerAppMax } = this.#limits;
     const own = this.#byApp.get(app);
@@ -180,7 +193,7 @@ export class Watches {
     return watched;
   }
 
-  /** All questions about an app share its turns, so that many of them delay no other app. */
+  /** Updates an app's watches within one time slice, so that an app with many questions does not delay other apps. */
   #turn(app: string): void {
     const [due = new Set<Watched>(), endMs] = [this.#byApp.get(app)?.due, monotonicMs() + TURN_MS];
     for (const watched of [...due]) {
@@ -190,7 +203,7 @@ export class Watches {
     }
   }
 
-  /** An exception ends the watches of this app alone. Their clients may return. */
+  /** An exception ends only this watch, and its clients can reconnect. */
   #update(watched: Watched): void {
     if (!this.#all.has(watched)) return;
     const { view, rules, ownRegion } = this.#options;
@@ -250,7 +263,7 @@ function ageOf({ seen, regions, currentAtMs }: Watched, nowMs: number): number |
   return currentAtMs === undefined ? seen.ageMs(nowMs, regions) : Math.ceil(nowMs - currentAtMs);
 }
 
-/** Throws `too-many` if the caller has its share. */
+/** Chooses what to displace. Throws `too-many` if the caller already has its fair share. */
 function loserOf<Item>(shares: Shares<Item>, share: string, what: string): Item {
   const loser = shares.loserFor(share);
   if (loser === undefined) throw full(what);

@@ -1,9 +1,11 @@
 /**
- * Lists the machines of all apps, for tools that ask for everything at once. It lets the links follow every app, and has no machines
- * of its own.
+ * Lists the machines of all apps, for interfaces that serve everything at once, such as the Consul API and Prometheus
+ * discovery. The catalog subscribes to every app on each region's link, and reads the machines from the links' caches
+ * instead of keeping its own copy. Each region has a status, which becomes `known` from any other status once every app
+ * has arrived:
  *
- *   loading ──every app has arrived──► known ──silent for keepMs──► lost        Any state becomes `known` once every app has arrived.
- *      └──failed──► unknown ──keepMs after the start──┘
+ *   loading ──every app has arrived──► known ──unreachable for keepMs──► lost
+ *      └──failed──► unknown ──────────keepMs after the start──────────────┘
  */
 import {
   type EndpointRules,
@@ -20,16 +22,16 @@ import type { RegionPart } from "../wire/messages.js";
 import type { BorrowedRegion } from "../worker/borrowed-region.js";
 
 export const defaultCatalogLimits = {
-  /** A region that would exceed this is refused, and ages like a silent one. */
+  /** A region that would take the catalog over this limit is rejected, and then ages like an unreachable region. */
   machinesMax: 200_000,
-  /** In one answer to Prometheus. */
+  /** The most targets in one response to Prometheus. */
   targetsMax: 50_000,
 } as const;
 
 export interface CatalogOptions {
   readonly clock: Clock;
   readonly rules: EndpointRules;
-  /** How long a silent region keeps its machines. */
+  /** How long an unreachable region's machines stay listed. */
   readonly keepMs: number;
   readonly machinesMax: number;
 }
@@ -38,20 +40,24 @@ export type Standing = "loading" | "unknown" | "known" | "lost";
 
 interface Region {
   readonly link: RegionLink;
-  /** At a worker: the apps that it takes from a router while its own copy is stale. */
+  /** On a worker, the apps that it reads through a router while its own replica is stale. */
   readonly borrowed: BorrowedRegion | undefined;
   readonly addedMs: number;
-  /** The machines of each app, and the apps that have more than an agent sends. */
+  /** The number of machines of each app. */
   readonly sizes: Map<string, number>;
+  /** The apps that have more machines than an agent sends. */
   readonly cutOff: Set<string>;
   standing: Standing;
-  /** It is `unknown`, but answers now. So the apps that have arrived are listed, while large ones are still on their way. */
+  /**
+   * The region is `unknown`, but is responding now. The apps that have arrived are listed while large ones are still
+   * loading.
+   */
   isArriving: boolean;
-  /** The verdict of its link that the lists were made with. */
+  /** The link's contact state when the lists were built. */
   contact: RegionLink["contact"];
-  /** Since when its machines are on their way. */
+  /** When the region's machines were requested. Undefined once they have arrived. */
   askedMs: number | undefined;
-  /** It was refused for its size, and is not asked before this time. */
+  /** Set if the region was rejected for its size. It is not requested again before this time. */
   retryMs: number | undefined;
   wasRefused: boolean;
 }
@@ -63,11 +69,11 @@ interface App {
 }
 
 const LOOK_EVERY_MS = 500;
-/** The pause between the questions of `whenCurrent`. */
+/** The pause between the requests of `whenCurrent`. */
 const ASK_AGAIN_MS = 5;
 /**
- * A region that is too large would send all its machines again for nothing. The pause is a multiple of the time that they took, so
- * that a slow link stays free for the index.
+ * The pause before retrying a region that was too large, and will probably send all its machines in vain again. It is a
+ * multiple of the last load's duration, so that a slow connection stays free for the index.
  */
 const RETRY_TOO_MANY = { minMs: 60_000, maxMs: 3_600_000, timesLoad: 20 } as const;
 
@@ -87,12 +93,14 @@ export class Catalog {
     this.#look();
   }
 
-  /** Grows with every change, and over a restart, since it follows the clock in milliseconds. */
+  /**
+   * Increases with every change. It is based on the wall clock in milliseconds, so it also increases across restarts.
+   */
   version(app?: string): number {
     return (app === undefined ? undefined : this.#apps.get(app)?.version) ?? this.#version;
   }
 
-  /** All regions, or those with these standings. */
+  /** All regions, or only those with one of these statuses. */
   regions(...standings: readonly Standing[]): string[] {
     return [...this.#regions]
       .filter(([, it]) => standings.length === 0 || standings.includes(it.standing))
@@ -103,13 +111,16 @@ export class Catalog {
     return [...this.#apps.keys()].sort();
   }
 
-  /** The app for a caller that ignores case. */
+  /** Resolves an app's name case-insensitively. */
   appNamed(name: string): string {
     const lower = name.toLowerCase();
     return appNamed(name, this.#apps.has(lower), this.#names.spellingsOf(lower));
   }
 
-  /** Sorted by region and id, because Traefik pairs two answers by position. With a region, as if there were no others. `isAccepted` is that of `listMachines`. */
+  /**
+   * The app's machines, sorted by region and id because Traefik pairs two responses by position. With `region`, health
+   * is evaluated as if there were no other regions. `isAccepted` is passed to `listMachines`.
+   */
   machines(app: string, region?: string, isAccepted?: (row: MachineRow) => boolean): readonly ListedMachine[] {
     const known = this.#apps.get(app);
     if (known === undefined) return [];
@@ -135,12 +146,12 @@ export class Catalog {
     return app !== undefined && this.#regions.get(region)?.sizes.has(app) === true;
   }
 
-  /** Whether its rows lack their long values, in any region or in this one. */
+  /** Whether long values were omitted from the app's rows, in any region or in the given one. */
   isShortened(app: string, region?: string): boolean {
     return [...this.#regions].some(([name, it]) => (region ?? name) === name && toldBy(it, app)?.shortened === true);
   }
 
-  /** How long the regions with this app, or with any app, have not vouched for it. It is 0 while all is well. */
+  /** How far out of date this app, or any app, may be. It is 0 while all its regions are current. */
   ageMs(app?: string): number {
     let ageMs = 0;
     for (const { link, sizes, borrowed } of this.#regions.values()) {
@@ -174,7 +185,7 @@ export class Catalog {
     check();
   }
 
-  /** What the answers lack, in words. */
+  /** Describes what the catalog is missing. */
   gaps(): string[] {
     return [...this.#regions].flatMap(([name, region]) => [
       ...(isListed(region) && !region.isArriving ? [] : [`region ${name} (${this.#whyMissing(region)})`]),
@@ -236,12 +247,16 @@ export class Catalog {
     if (retryMs !== undefined) [region.askedMs, region.retryMs] = [nowMs, undefined];
     link.followAll(true);
     const isLost = link.failure !== undefined && nowMs - Math.max(addedMs, link.mirror.currentAtMs) > keepMs;
-    if (isLost && link.mirror.isWhole) for (const isAll of [false, true]) link.followAll(isAll); // It has to send everything again.
+    if (isLost && link.mirror.isWhole) {
+      // Subscribe anew, so that the region has to send everything again.
+      link.followAll(false);
+      link.followAll(true);
+    }
     if (isLost) this.#setStanding(name, region, "lost");
     else if (link.mirror.isWhole) this.#setStanding(name, region, "known");
     else if (standing === "loading" && (link.failure !== undefined || link.isBehind))
       this.#setStanding(name, region, "unknown");
-    // A region that was refused for its size would come and go with every try.
+    // A region that was rejected for its size is not listed early, or it would appear and disappear with every retry.
     else if (standing === "unknown" && !region.wasRefused)
       this.#setStanding(name, region, "unknown", link.failure === undefined && !link.isBehind);
     if (region.standing === "known") region.askedMs = undefined;

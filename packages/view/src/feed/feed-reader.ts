@@ -1,4 +1,8 @@
-/** One connection of a feed: takes its requests, and answers its questions. */
+/**
+ * Serves one subscriber's connection to a feed, which is the sending end of a link between agents. It passes
+ * subscription requests to the connection's `Outbox`. It answers each `ask` request with the requested apps and this
+ * agent's lag, from which the subscriber computes the age of its data. `wire/messages.ts` defines the messages.
+ */
 import { asAppError, messageOf } from "@patina/base";
 import type { Answer, KnownPlace, LinkRequest, Question } from "../wire/messages.js";
 import { type Columns, machineCount } from "../wire/parts.js";
@@ -13,23 +17,27 @@ export interface ReaderParts extends Omit<OutboxParts, "wishOf" | "end"> {
   readonly onClosed: (reader: FeedReader) => void;
 }
 
-/** Apps with a lag of their own in one answer. The lag of further ones counts for all apps. */
+/** The most apps that report their own lag in one response. The lag of any further app is applied to all apps. */
 const LATE_MAX = 32;
-/** An answer is one line, which nothing can pass. Apps beyond these limits are owed, and come as followed apps. */
+/**
+ * Limits the apps embedded in a response, because it is a single line that no update can overtake. Apps beyond these
+ * limits are listed as `owed`, and arrive through a subscription.
+ */
 const INLINE_MAX = { machines: 1000, appChars: 64 << 10, chars: 1 << 20 };
-/** A reader of 0.2.0 has no other way to them, and gets a failure. */
+/** A subscriber of 0.2.0 has no other way to get such apps, so it has higher limits, and gets a failure beyond them. */
 const LEGACY_INLINE_MAX = { machines: Infinity, appChars: Infinity, chars: 24 << 20 };
 
 export class FeedReader {
   readonly #parts: ReaderParts;
   readonly #outbox: Outbox;
-  /** Counts the requests for all apps, since a list may arrive after its request was taken back. */
+  /** Numbers the requests for all apps, so that a list that arrives after its request was cancelled can be ignored. */
   #loads = 0;
   #without: string | undefined;
   #only: string | undefined;
   #columns: Columns | undefined;
-  /** For short records and for rows. They are fixed by the first app. */
+  /** The subscriber's formats for short records and for whole rows, computed when they are first needed. */
   #wishes: readonly [Wish, Wish] | undefined;
+  // The values that were sent last. They are sent again only when they change.
   #regions: readonly KnownPlace[] | undefined;
   #excluded: readonly string[] | undefined;
   #isClosed = false;
@@ -51,7 +59,10 @@ export class FeedReader {
     else [this.#without, this.#wishes] = [request.without, undefined];
   }
 
-  /** A reader of all apps may have some that this agent no longer lists. Only a new start tells it which. */
+  /**
+   * Disconnects a subscriber to all apps. It may hold apps that this agent no longer lists, and only a full reload
+   * reveals which.
+   */
   changedAll(): void {
     if (this.#parts.topics.listers.has(this.#outbox)) this.#end();
   }
@@ -68,6 +79,7 @@ export class FeedReader {
     this.#parts.output.end();
   }
 
+  /** Handles the `columns` request, by which a subscriber shows that it understands patches and acknowledgements. */
   #greet(columns: readonly string[]): void {
     if (this.#outbox.window !== undefined) return;
     [this.#columns, this.#wishes] = [new Set(columns), undefined];
@@ -93,7 +105,7 @@ export class FeedReader {
     const load = ++this.#loads;
     this.#outbox.list(isAll);
     if (!isAll) return;
-    // Apps that have just changed go first, since a reader that comes from another agent lacks only those.
+    // Recently changed apps go first, because a subscriber that has switched from another agent lacks only those.
     this.#parts.options.source.apps?.()?.then(
       (apps) => (load === this.#loads ? this.#outbox.load([...this.#parts.recent.apps(), ...apps]) : undefined),
       () => (load === this.#loads ? this.#end() : undefined),
@@ -111,12 +123,13 @@ export class FeedReader {
   }
 
   #answer({ ask, apps = [], recent }: Question, more: Pick<Answer<never>, "waited" | "failure">): void {
-    // A reader that asks and does not read would fill this agent's memory. It gets no answer, and turns to another agent.
+    // A subscriber that sends requests but does not read would fill this agent's memory. It gets no response, and
+    // switches to another agent.
     if (this.#isClosed || this.#parts.output.isFull()) return;
     const { source } = this.#parts.options;
     const { replies, owed } = this.#repliesTo(apps);
     const { lag_ms: lagMs, late, excluded, ...status } = source.status(this.#wishOf(true));
-    // A reader of 0.2.0 knows only one lag.
+    // A subscriber of 0.2.0 understands only `lag_ms`, so the other delays are added to it.
     const others =
       this.#columns === undefined ? [status.stale_ms ?? 0, ...(status.slow ?? []).map(([, ms]) => ms)] : [];
     const regions = source.regions?.();

@@ -1,4 +1,8 @@
-/** The serving end of links: sends each reader the apps that it follows, then what changes in them, and nothing else. */
+/**
+ * The sending end of links between agents. A regional agent runs a feed for routers, and a router runs one for workers.
+ * Each subscriber (a "reader") gets the current state of the apps that it subscribes to, and after that only their
+ * changes. The feed's owner calls `open` for each connection, and `changed` whenever an app changes.
+ */
 import { FeedReader } from "./feed-reader.js";
 import { RecentChanges } from "./recent-changes.js";
 import type { FeedOptions, FeedOutput } from "./source.js";

@@ -1,4 +1,9 @@
-/** What one reader follows and is owed, and the order in which that goes out: changes, then first states, then the pieces of long texts in turn. */
+/**
+ * Tracks one subscriber's apps and unsent updates, and decides the order in which a feed sends them. Changes go first,
+ * and then the initial states of newly subscribed apps. Long messages come last, and are sent in pieces that take
+ * turns, so that a large app does not delay the others. A subscriber either names each app that it wants, or subscribes
+ * to all apps ("listing").
+ */
 import { asAppError } from "@patina/base";
 import type { FeedOptions, FeedOutput, Wish } from "./source.js";
 import type { Edition, Sending, Topic } from "./topic.js";
@@ -15,50 +20,66 @@ export interface OutboxParts {
   readonly end: () => void;
 }
 
-/** The reader has named the app, or follows all apps. */
+/**
+ * `records` and `rows` mean that the subscriber named the app, and wants short records or whole rows. `listed` means
+ * that it only subscribes to all apps.
+ */
 type Reason = "records" | "rows" | "listed";
 
 interface Following {
   reason: Reason;
-  /** Undefined until its first turn, since a request has to be cheap. */
+  /** Undefined until the app is first sent, because handling a subscription request has to be cheap. */
   topic: Topic<TopicReader> | undefined;
+  /** The version of the app that the subscriber has. */
   has: Edition | undefined;
-  /** The reader waits for a reply, even if nothing has changed. */
+  /** The subscriber is waiting for a reply, even if nothing has changed. */
   mustTell: boolean;
 }
 
+/** A long message that is being sent in pieces. */
 interface Transfer extends Sending {
   readonly text: readonly string[];
   sent: number;
-  /** The oldest change that it brings, and the oldest that it lacks. */
+  /** The time of the oldest change that the message contains. */
   readonly sinceMs: number;
+  /** The time of the oldest change that the message lacks, which has to be sent afterwards. */
   changedMs: number | undefined;
 }
 
-/** A reader of all apps that has missed more starts over. */
+/** If a subscriber to all apps has more unsent changes than this, it is disconnected and starts over. */
 const CHANGED_MAX = 1_000_000;
 const TURN_APPS = 16;
 const TURN_PIECES = 2;
-/** So few first states are somebody's first question, and do not wait for those of readers that load thousands. */
+/**
+ * Up to this many initial states probably belong to a client's first lookup, so they do not wait behind subscribers
+ * that are loading thousands.
+ */
 const URGENT_FIRSTS_MAX = 4;
-/** Lines may exceed the window by this much, so that they pass pieces. After as many characters of lines, a piece goes anyway. */
+/**
+ * Short messages may exceed the send window by this much, so that they overtake pieces. After this many characters of
+ * them, one piece is sent anyway.
+ */
 const HEADROOM_CHARS = 64 << 10;
-/** While so many long texts are in memory, the loading of all apps puts further large ones off. */
+/** While this many long messages are in memory, a load of all apps defers further large apps. */
 const LOADING_TRANSFERS_MAX = 4;
 const KEPT_MACHINES_MIN = 200;
 const FULL_RETRY_MS = 10;
 
 export class Outbox implements TopicReader, TurnTaker {
-  /** Undefined for a reader of 0.2.0, which confirms nothing. */
+  /** Undefined for a subscriber of 0.2.0, which sends no acknowledgements. */
   window: Window | undefined;
   readonly #parts: OutboxParts;
   readonly #following = new Map<string, Following>();
-  /** By app, the time of its oldest unsent change. The oldest come first in `#changed`, which `#late` would spoil. */
+  /** The time of each app's oldest unsent change, with the oldest first. */
   readonly #changed = new Map<string, number>();
+  /** The same for changes that were held back, which would break the order of `#changed`. */
   readonly #late = new Map<string, number>();
+  /** The apps whose initial state has yet to be sent. */
   readonly #firsts = new Set<string>();
   readonly #transfers = new Map<string, Transfer>();
-  /** Apps that the request for all has yet to send; undefined before their list and after `whole`. */
+  /**
+   * The apps that a load of all apps has yet to send. Undefined until they are listed, and after `whole` has been sent.
+   */
   #loading: Set<string> | undefined;
   readonly #putOff = new Set<string>();
   #named = 0;
@@ -75,7 +96,7 @@ export class Outbox implements TopicReader, TurnTaker {
     return nowMs - oldestMs;
   }
 
-  /** With the time of their oldest unsent change. An app may come several times. */
+  /** The delayed apps, each with the time of its oldest unsent change. An app may appear several times. */
   *lateApps(): Iterable<readonly [string, number]> {
     yield* this.#late;
     for (const [app, { sinceMs }] of this.#transfers) yield [app, sinceMs];
@@ -106,7 +127,7 @@ export class Outbox implements TopicReader, TurnTaker {
     if (!this.#isListing || (following.has?.isBase !== true && !this.#transfers.has(app))) this.#remove(app, following);
   }
 
-  /** Begins or ends the following of all apps. `load` has to follow a beginning. */
+  /** Starts or stops the subscription to all apps. After starting it, call `load`. */
   list(isAll: boolean): void {
     const { listers } = this.#parts.topics;
     this.#loading = undefined;
@@ -115,7 +136,7 @@ export class Outbox implements TopicReader, TurnTaker {
     if (isAll) listers.add(this);
     else listers.delete(this);
     for (const [app, following] of this.#following) {
-      if (following.reason === "records") this.mayBegin(app); // Its form changes.
+      if (following.reason === "records") this.mayBegin(app); // It switches between short records and whole rows.
       if (following.reason === "listed") this.#remove(app, following);
     }
   }
@@ -139,7 +160,10 @@ export class Outbox implements TopicReader, TurnTaker {
     this.#parts.turns.ask(this, this.#firsts.size <= URGENT_FIRSTS_MAX);
   }
 
-  /** For a question: sends what is held back of a followed app, as far as one line can. */
+  /**
+   * Sends an app's pending update now, before an `ask` is answered. Returns `owed` if the update needs more than one
+   * line.
+   */
   flush(app: string): "sent" | "owed" | "unfollowed" {
     if ((this.#following.get(app)?.reason ?? "listed") === "listed") return "unfollowed";
     this.#parts.topics.hurry(app);
@@ -156,12 +180,12 @@ export class Outbox implements TopicReader, TurnTaker {
     if (mark !== undefined) output.send(`{"mark":${mark}}`);
   }
 
-  /** Asks for the turns that it can use now. */
+  /** Requests turns to send, if anything is waiting and there is room for it. */
   wake(): void {
     const { options, output, turns } = this.#parts;
     const isUrgent = this.#changed.size + this.#late.size > 0 || this.#hasUrgentFirsts;
     const hasBulk = this.#firsts.size > 0 || this.#mayLoad || (this.#transfers.size > 0 && this.#hasRoomForPiece);
-    if ((!isUrgent && !hasBulk) || this.#room <= -HEADROOM_CHARS) return; // A confirmation wakes it.
+    if ((!isUrgent && !hasBulk) || this.#room <= -HEADROOM_CHARS) return; // The next acknowledgement calls this again.
     if (output.isFull()) {
       if (this.#isRetrying) return;
       this.#isRetrying = true;
@@ -217,7 +241,7 @@ export class Outbox implements TopicReader, TurnTaker {
     return this.#firsts.size > 0 && this.#firsts.size <= URGENT_FIRSTS_MAX;
   }
 
-  /** Whether the next app, or `whole`, may go. That has to follow the first state of every app. */
+  /** Whether the load may send its next app, or the final `whole`, which has to follow every app's initial state. */
   get #mayLoad(): boolean {
     if (this.#loading === undefined || this.#room <= -HEADROOM_CHARS / 2) return false;
     if (this.#loading.size > 0) return true;
@@ -281,7 +305,10 @@ export class Outbox implements TopicReader, TurnTaker {
     this.send(JSON.stringify({ app, failure }));
   }
 
-  /** Undefined if the source refuses. */
+  /**
+   * Joins the topic for the app in the subscriber's current format. Returns undefined if the source rejects the
+   * subscription.
+   */
   #topicOf(app: string, following: Following): Topic<TopicReader> | undefined {
     const { options, topics, wishOf } = this.#parts;
     const { reason, topic: former } = following;
@@ -321,6 +348,7 @@ export class Outbox implements TopicReader, TurnTaker {
     this.#parts.turns.ask(this, false);
   }
 
+  /** Passes the state as an object to a subscriber in the same process. */
   #handOver(app: string, following: Following, topic: Topic<TopicReader>): void {
     const edition = topic.news(following.has, following.mustTell);
     if (edition === undefined) return;
@@ -330,7 +358,8 @@ export class Outbox implements TopicReader, TurnTaker {
 
   #arrived(app: string, following: Following, edition: Edition): void {
     [following.has, following.mustTell] = [edition, false];
-    // A large app keeps its topic also for a reader without patches, since the topic knows how long the app has to rest.
+    // A large app keeps its topic even if the subscriber takes no patches, because the topic measures the app's rate
+    // limit.
     const isSmall = !edition.isBase && (following.topic?.machines ?? 0) < KEPT_MACHINES_MIN;
     if (following.reason === "listed" && isSmall) this.#remove(app, following);
   }

@@ -1,51 +1,61 @@
-/** What a feed needs of its agent, and of a reader's connection. */
+/**
+ * The interfaces between a feed and its surroundings. A feed sends apps and their changes to subscribing agents. It
+ * reads the apps from a `FeedSource`, which a regional agent or a router implements, and writes to each subscriber's
+ * connection through a `FeedOutput`.
+ */
 import type { Clock } from "../clock.js";
 import type { AgentStatus, AnyPart, AppReply, KnownPlace } from "../wire/messages.js";
 import type { Columns } from "../wire/parts.js";
 
-/** The form in which a reader gets an app. Readers with the same key share every text. */
+/** The format in which a subscriber receives an app. Subscribers with the same key share the serialised messages. */
 export interface Wish {
   readonly key: string;
-  /** The reader's own region. */
+  /** A region to leave out, because it is the subscribing worker's own. */
   readonly without: string | undefined;
-  /** The same for a stale reader, which wants no other. */
+  /** The only region to send. A worker with a stale replica requests its own region in this way. */
   readonly only: string | undefined;
-  /** Undefined for whole rows. */
+  /** The columns to send, or undefined for whole rows. */
   readonly columns: Columns | undefined;
-  /** A reader of 0.2.0, which takes only whole states, each in one line. */
+  /** The subscriber runs 0.2.0, and accepts only whole states, each in one line. */
   readonly isLegacy: boolean;
 }
 
 /** The data of an agent. */
 export interface FeedSource {
-  /** Undefined while the agent waits for the app itself. Rows that have not changed should be the same objects as before. */
+  /**
+   * The app's current state, or undefined while the agent is itself waiting for it. Unchanged rows should be the same
+   * objects as before.
+   */
   replyOf(app: string, wish: Wish): AppReply<AnyPart> | undefined;
-  /** Its `excluded` is the same object until that changes. */
+  /** The agent's lag and health. The field `excluded` must remain the same object until its content changes. */
   status(wish: Wish): Omit<AgentStatus, "regions">;
-  /** At a router: the same object until the regions change. */
+  /** On a router, returns the known regions, as the same object until they change. */
   regions?(): readonly KnownPlace[];
-  /** At a router: keeps the app followed for one reader until `release`. Throws `too-many`. */
+  /** On a router, keeps the app subscribed on behalf of one subscriber until `release`. Throws `too-many`. */
   hold?(app: string, wish: Wish, reader: object): void;
   release?(app: string, wish: Wish, reader: object): void;
-  /** In a region: every app that may have machines. Undefined until the agent has caught up, when it calls `changedAll`. */
+  /**
+   * In a region, lists every app that may have machines. Returns undefined until the agent has caught up, at which
+   * point the agent calls `changedAll`.
+   */
   apps?(): Promise<Iterable<string>> | undefined;
-  /** In a region: whether the write is of this region, once it has arrived. */
+  /** In a region, waits for a write to arrive. Resolves to whether the write belongs to this region. */
   wait?(token: string, withinMs: number): Promise<boolean>;
 }
 
 export interface FeedOutput {
   send(line: string): void;
-  /** For a reader in this process: takes states instead of their texts, and so shares their rows. */
+  /** For a subscriber in this process, receives states as objects instead of JSON, so that both share the rows. */
   take?(reply: AppReply<AnyPart>): void;
-  /** True while the reader has too much to read. */
+  /** True while too much unread data is queued for the subscriber. */
   isFull(): boolean;
-  /** The reader has to start over. */
+  /** Closes the connection, so that the subscriber starts over. */
   end(): void;
 }
 
 export interface FeedOptions {
   readonly clock: Clock;
   readonly source: FeedSource;
-  /** Followed apps of one reader. Further ones get a failure. */
+  /** The most apps that one subscriber may subscribe to. Further apps get a failure. */
   readonly appsMax: number;
 }

@@ -1,49 +1,56 @@
-/** One app in one form, for all readers that want it so. It is read once for each change, and each text is made once. */
+/**
+ * A topic is one app in one format, shared by all of a feed's subscribers ("readers") that want it in that format. The
+ * topic reads the app once per change, and serialises each message once, however many subscribers there are. A
+ * subscriber that holds an earlier version gets a patch, and any other gets the whole state.
+ */
 import { messageOf } from "@patina/base";
 import type { AnyPart, AppReply, PartPatch } from "../wire/messages.js";
 import { hasAge, machineCount, legacyPart, shortPart } from "../wire/parts.js";
 import { patchOf } from "../wire/patch.js";
 import type { FeedOptions, Wish } from "./source.js";
 
-/** One line, or the lines with the pieces of a long one. The line that ends them is not among these. */
+/** A message: either one line, or the lines that carry the pieces of a long message, without the closing line. */
 export type Text = string | readonly string[];
 
-/** A state of the app that differs from the one before. */
+/** One version of the app's state, which differs from the previous version. */
 export interface Edition {
   reply: AppReply<AnyPart>;
-  /** Its reader keeps it, so the next state can be a patch. */
+  /** The subscriber keeps this version, so the next one can be sent as a patch. */
   readonly isBase: boolean;
 }
 
 export interface Sending {
   readonly text: Text;
-  /** What the reader has afterwards. */
+  /** The version that the subscriber has after this message. */
   readonly edition: Edition;
-  /** It is not the present state, and a patch has to follow. */
+  /** The message holds an earlier version, so a patch has to follow. */
   readonly isEarlier: boolean;
 }
 
-/** A longer line is cut into pieces, between which other apps pass. */
+/** A longer line is split into pieces, so that other apps' updates can be sent in between. */
 export const PIECE_CHARS = 16 << 10;
-/** Fewer machines are sent whole. So are small apps that only a reader of all apps wants, since the feed would have to keep them all. */
+/**
+ * An app with fewer machines is always sent whole. The limit is higher if only subscribers to all apps want it, because
+ * patches would require the feed to keep every app in memory.
+ */
 const BASE_MACHINES_MIN = { followed: 3, listed: 33 };
-/** Readers that come within this time share the pieces of one state, although the app changes meanwhile. */
+/** Subscribers that arrive within this time share the pieces of one version, even if the app changes meanwhile. */
 const PIECES_KEEP_MS = 10_000;
 
 export class Topic<Reader> {
   readonly app: string;
   readonly wish: Wish;
   readonly readers = new Set<Reader>();
-  /** Readers that have named the app. The others follow all apps. */
+  /** The number of subscribers that have named this app. The others subscribe to all apps. */
   followers = 0;
-  /** The time spent on reading and writing since somebody last set this to 0. */
+  /** The time spent reading and serialising since `Topics` last reset it. It determines the app's rate limit. */
   workedMs = 0;
-  /** The source had no state to tell when it was last read. */
+  /** The source was still waiting for the app when it was last read. */
   isWithheld = false;
   readonly #options: FeedOptions;
   #present: Edition | undefined;
   #readMs = -Infinity;
-  /** Texts that lead to the present edition: from nothing, and from earlier editions. */
+  /** Cached messages for the present version: the whole state, and the patches from earlier versions. */
   #whole: Text | undefined;
   #patches: WeakMap<Edition, Text> | undefined;
   #pieces: Sending | undefined;
@@ -54,7 +61,7 @@ export class Topic<Reader> {
     this.#options = options;
   }
 
-  /** False until the source has told the app's first state. */
+  /** False until the source has supplied the app's first state. */
   get isRead(): boolean {
     return this.#present !== undefined;
   }
@@ -64,7 +71,7 @@ export class Topic<Reader> {
     return part === undefined ? 0 : machineCount(part);
   }
 
-  /** Reads the app again. It begins an edition only if readers would see a difference. */
+  /** Reads the app again, and creates a new version only if subscribers would see a difference. */
   read(): void {
     const { clock } = this.#options;
     this.#readMs = clock.monotonicMs();
@@ -82,7 +89,10 @@ export class Topic<Reader> {
     return this.machines >= BASE_MACHINES_MIN.listed;
   }
 
-  /** The present state. Undefined if the source has none yet, or if the reader has it and `mustTell` is false. */
+  /**
+   * The present version. Undefined if the source has none yet, or if the subscriber already `has` it and `mustSend` is
+   * false.
+   */
   news(has: Edition | undefined, mustTell: boolean): Edition | undefined {
     const last = this.#present?.reply;
     const isOutdated = last?.part === undefined || hasAge(last.part);
@@ -90,7 +100,7 @@ export class Topic<Reader> {
     return this.#present === has && !mustTell ? undefined : this.#present;
   }
 
-  /** What brings a reader from `has` to the `news`. */
+  /** The message that brings a subscriber from the version that it `has` to the present one. */
   next(has: Edition | undefined, mustTell: boolean): Sending | undefined {
     const { clock } = this.#options;
     const present = this.news(has, mustTell);

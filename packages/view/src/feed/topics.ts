@@ -1,33 +1,40 @@
-/** The topics of a feed, and when their changes go out. Each app rests after its own work, so a busy large app slows only itself. */
+/**
+ * Holds a feed's topics, each of which is one app in one format, and decides when their subscribers are notified of a
+ * change. After an update, an app has a cooldown in proportion to the work that the update took. A large app that
+ * changes constantly therefore slows only itself.
+ */
 import { Backlog } from "../backlog.js";
 import type { FeedOptions, Wish } from "./source.js";
 import { Topic } from "./topic.js";
 
 export interface TopicReader {
-  /** The app has changed at this time. `isLate` if it has waited longer than other apps do. */
+  /** The app changed at `sinceMs`. `isLate` is true if the change was held back for longer than those of other apps. */
   changed(app: string, sinceMs: number, isLate: boolean): void;
   /** The source may have the app's first state now. */
   mayBegin(app: string): void;
 }
 
-/** An app rests so many times as long as its last change took, of which each reader's connection takes about `READER_MS`. */
+/** An app's cooldown is this multiple of its last update's work, to which each subscriber adds about `READER_MS`. */
 const REST_FACTOR = 4;
 const READER_MS = 0.04;
-/** A shorter rest is covered by that of all apps. */
+/** A shorter cooldown is skipped, because the backlog's pause for all apps covers it. */
 const REST_MIN_MS = 20;
-/** On a starved host any work takes long, so only an app that is large enough to explain that rests for seconds. */
+/** On an overloaded host all work is slow, so only an app that is really large gets a cooldown of seconds. */
 const REST_MAX_MS = { usual: 400, large: 4000 };
 const LARGE_MACHINES = 5000;
 
 export class Topics {
-  /** Readers of all apps. */
+  /** The subscribers to all apps. */
   readonly listers = new Set<TopicReader>();
   readonly #options: FeedOptions;
   readonly #byApp = new Map<string, readonly Topic<TopicReader>[]>();
   readonly #changed: Backlog;
-  /** Apps that rest, with the time of the first change that waits. */
+  /** The apps in their cooldown, each with the time of its first waiting change, if it has one. */
   readonly #resting = new Map<string, number | undefined>();
-  /** Apps whose readers keep an earlier state while the source waits for a further region, with the time of the first change since. */
+  /**
+   * The apps whose subscribers keep an earlier state while the source waits for another region, each with the time of
+   * its first change since.
+   */
   readonly #withheld = new Map<string, number>();
 
   constructor(options: FeedOptions) {
@@ -44,7 +51,7 @@ export class Topics {
     return this.#changed.lagMs;
   }
 
-  /** Apps that rest or are withheld, with the time of the first change that waits. */
+  /** The apps that are cooling down or withheld, each with the time of its first waiting change. */
   *waiting(): Iterable<readonly [string, number | undefined]> {
     yield* this.#resting;
     yield* this.#withheld;
@@ -66,10 +73,10 @@ export class Topics {
     else this.#byApp.set(topic.app, others);
   }
 
-  /** It reads nothing, since the change may be half applied. */
+  /** Queues a change. It does not read the app, because the change may be only half applied. */
   changed(app: string): void {
     const topics = this.#byApp.get(app) ?? [];
-    // A router's first word comes as a change, and must not wait for a rest.
+    // On a router, an app's initial state arrives as a change, and must not wait for a pause.
     for (const { isRead, readers } of topics) if (!isRead) for (const reader of readers) reader.mayBegin(app);
     if (this.listers.size === 0 && !topics.some(({ isRead }) => isRead)) return;
     if (!this.#resting.has(app)) this.#changed.add(app);
@@ -80,7 +87,7 @@ export class Topics {
     for (const app of this.#byApp.keys()) this.changed(app);
   }
 
-  /** Passes on a change that waits, for a question. */
+  /** Passes on a waiting change immediately, because a subscriber has asked for the app's current state. */
   hurry(app: string): void {
     const sinceMs = this.#changed.take(app) ?? this.#resting.get(app);
     if (sinceMs !== undefined) this.#release(app, sinceMs, true);

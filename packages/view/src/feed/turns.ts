@@ -1,4 +1,8 @@
-/** Lets the readers of a feed take turns, in slices of time. Changes go before the loading of apps, so a crowd that reconnects delays none. */
+/**
+ * Schedules a feed's sending work. Subscribers take turns within short time slices, so that none blocks the others or
+ * the event loop. Changes have priority over initial loads, so that many subscribers reconnecting at once do not delay
+ * updates.
+ */
 import type { Clock } from "../clock.js";
 
 export interface TurnTaker {
@@ -7,7 +11,7 @@ export interface TurnTaker {
 }
 
 const SLICE_MS = 5;
-/** Loading gets one of so many turns, however many changes there are. */
+/** One in this many turns goes to initial loads, so that a stream of changes cannot starve them. */
 const LOADING_EVERY_TURNS = 8;
 
 export class Turns {

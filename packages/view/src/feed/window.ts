@@ -1,6 +1,8 @@
 /**
- * Limits what is under way to one reader. The kernel would take megabytes, and a small change would then wait for seconds behind them on
- * a slow line. So the reader confirms marks, and the window grows only while they return promptly.
+ * A send window that limits the unacknowledged data from a feed to one subscriber. Without it, the kernel would buffer
+ * megabytes, and on a slow connection a small change would wait behind them for seconds. The feed regularly sends a
+ * `mark` message with its position in the stream, which the subscriber acknowledges. The window grows only while the
+ * acknowledgements return promptly.
  */
 import type { Clock } from "../clock.js";
 import { PIECE_CHARS } from "./topic.js";
@@ -14,11 +16,13 @@ const IDLE_MS = 500;
 
 export class Window {
   readonly #clock: Clock;
-  /** By the number of characters sent before it, when each open mark was sent. The oldest first. */
+  /** The send time of each unacknowledged mark, by its position in the stream, with the oldest first. */
   readonly #marks = new Map<number, number>();
   #size = WINDOW_MIN;
   #sent = 0;
-  /** The first line is marked, to learn the round trip of an empty line. */
+  /**
+   * The position of the last mark. The very first line gets a mark, to measure the round trip of an idle connection.
+   */
   #marked = -Infinity;
   #got = 0;
   #gotMs = -Infinity;
@@ -43,13 +47,15 @@ export class Window {
     return this.#sent;
   }
 
-  /** Marks return in their order. Any other number is ignored. */
+  /** Handles an acknowledgement. Marks must be acknowledged in order, and any other number is ignored. */
   confirm(mark: number): void {
     const [oldest] = this.#marks;
     if (oldest?.[0] !== mark) return;
     this.#marks.delete(mark);
     this.#gotMs = this.#clock.monotonicMs();
-    const [tookMs, chars, wasFull] = [this.#gotMs - oldest[1], mark - this.#got, this.room < this.#size / 2];
+    const tookMs = this.#gotMs - oldest[1];
+    const chars = mark - this.#got;
+    const wasFull = this.room < this.#size / 2;
     this.#got = mark;
     this.#quickestMs = Math.min(this.#quickestMs, tookMs);
     if (tookMs > this.#quickestMs + QUEUE_MS) this.#size = Math.max(WINDOW_MIN, this.#size - chars / 2);

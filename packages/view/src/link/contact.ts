@@ -1,10 +1,13 @@
 /**
- * Decides when a region counts as lost. Only contact counts, and not the age of any data.
+ * Decides when a router treats a region as lost, so that traffic goes to other regions. Only contact on the router's
+ * link counts, and not the age of any data. A region that comes back is `returning` for a while, so that a flapping
+ * link does not move traffic back and forth.
  *
- *   live ──unheard for lostAfterMs──► lost ──heard──► returning ──heard for returnAfterMs──► live
- *                                       ▲──unheard for lostAfterMs──┘
+ *   live ──no contact for lostAfterMs──► lost ──contact──► returning ──contact for returnAfterMs──► live
+ *                                         ▲──no contact for lostAfterMs──┘
  *
- * A region skips `returning` if this router may have been the one that was cut off, unless the link fails again within that time.
+ * A region skips `returning` if this router may itself have been isolated, unless the link then fails again within
+ * `returnAfterMs`.
  */
 import type { Contact } from "@patina/endpoints";
 import type { LinkConfig } from "../config.js";
@@ -15,9 +18,9 @@ export class ContactWatch {
   #unheardSinceMs: number | undefined;
   #heardSinceMs: number | undefined;
   #wasEverHeard = false;
-  /** The present loss counts against the region. */
+  /** The current outage is attributed to the region, rather than to this router. */
   #isBlamed = false;
-  /** When the last loss ended that did not count against it. */
+  /** The end of the last outage that was not attributed to the region. */
   #excusedMs = -Infinity;
   #isMinority = false;
 
@@ -35,7 +38,7 @@ export class ContactWatch {
     return this.#isMinority && this.#verdict === undefined;
   }
 
-  /** How long the region has been heard without a break. */
+  /** How long contact with the region has been unbroken. */
   heardForMs(nowMs: number): number {
     return nowMs - (this.#heardSinceMs ?? nowMs);
   }
@@ -53,8 +56,9 @@ export class ContactWatch {
   }
 
   /**
-   * `noticedAfterMs` is the silence that it took to notice. Earlier time does not count, since this process may have stood still.
-   * `isRegionAtFault` says whether anything but this link shows that the region is in trouble.
+   * `noticedAfterMs` is how long the link needed to notice the failure. Earlier time does not count, because this
+   * process may have been paused. `isRegionAtFault` says whether anything other than this link shows that the region is
+   * in trouble.
    */
   unheard(nowMs: number, noticedAfterMs: number, isRegionAtFault: () => boolean): void {
     this.#heardSinceMs = undefined;

@@ -1,16 +1,21 @@
-/** The recent round trips of a link. */
+/**
+ * Tracks the recent round-trip times of a link to a region or to the routers. The shortest time ranks regions by
+ * nearness. The 95th percentile decides when a request is so slow that it is also sent to a second agent ("hedged").
+ */
 import type { LinkConfig } from "../config.js";
 
 const SAMPLES_MAX = 64;
-/** Fewer make no percentile. */
+/** With fewer samples, no percentile is computed. */
 const SAMPLES_MIN = 8;
-/** Sorting costs more than the rest of a question. */
+/**
+ * The statistics are recomputed only once per this many samples, because sorting costs more than the rest of a request.
+ */
 const SORT_EVERY = 8;
 
 export class Latency {
   readonly #samples: number[] = [];
   #next = 0;
-  /** The shortest tells the distance, whatever the load. Undefined before the first answer. */
+  /** The shortest round trip reflects the distance regardless of load. Undefined before the first response. */
   shortestMs: number | undefined;
   p95Ms: number | undefined;
 

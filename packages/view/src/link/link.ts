@@ -1,10 +1,11 @@
 /**
- * The way to one cluster: from a router to a region, or from a worker to the routers. One agent, the primary, sends the followed apps.
- * Questions go to it first, and to another agent as well if it is late. Their answers are all that the link knows of the agents'
- * health, so every caller gains from every other's experience.
+ * A link connects a router to a region, or a worker to the routers, and fails over between the agents at the other end.
+ * One of these agents, the primary, sends the subscribed apps, which the link caches in its `mirror`. Each request (a
+ * `Round`) goes to the primary first, and also to another agent if the response is late. The link judges the agents'
+ * health only by these responses, so a failure that one caller runs into spares all later callers.
  *
- *   no primary ──an agent answers──► primary ──closed, or silent while another answers──► the next one
- *        └──a question ends without any answer──► failed, until any agent answers
+ *   no primary ──an agent responds──► primary ──closed, or unresponsive while another responds──► the next primary
+ *        └──a request gets no response at all──► failed, until any agent responds
  */
 import type { Contact } from "@patina/endpoints";
 import type { Cancel } from "../clock.js";
@@ -17,7 +18,7 @@ import { Peer, type PeerEvents } from "./peer.js";
 import { Staleness } from "./staleness.js";
 import { type Caller, Round, type Told, toldBy } from "./round.js";
 
-/** The part of a question's deadline that an agent may spend waiting for a write. */
+/** The fraction of a request's deadline that an agent may spend waiting for a write. */
 const WAIT_SHARE = 0.8;
 const SILENT = "it does not answer";
 const OUTDONE = "another agent answers better";
@@ -42,7 +43,10 @@ export class Link<Part> {
     return channel;
   };
   #primary: Peer<Part> | undefined;
-  /** The primary before this one, which fell silent. It may only have paused, and stays until its successor has sent every app. */
+  /**
+   * The previous primary, which stopped responding. It may only have paused, so it stays connected until its successor
+   * has sent every app.
+   */
   #former: Peer<Part> | undefined;
   #callers: Caller<Part>[] = [];
   #asked = 0;
@@ -62,12 +66,14 @@ export class Link<Part> {
     this.mirror = new Mirror({ ...options, tellAll, resumingMax: options.config.resumingMax });
   }
 
-  /** Why no agent answers; undefined while one does, and before the first question. */
+  /** Why no agent is responding. Undefined while one is, and before the first request. */
   get failure(): string | undefined {
     return this.#failure;
   }
 
-  /** The link has failed by timeouts, so a question would take its whole deadline. */
+  /**
+   * The link has failed through timeouts rather than refused connections, so a request would take its whole deadline.
+   */
   get isSilent(): boolean {
     return this.#failure !== undefined && this.#isSilent;
   }
@@ -77,7 +83,7 @@ export class Link<Part> {
     return this.#contact?.verdict;
   }
 
-  /** How long its region has been heard without a break. */
+  /** How long contact with the region has been unbroken. */
   get heardForMs(): number {
     return this.#contact?.heardForMs(this.#options.clock.monotonicMs()) ?? 0;
   }
@@ -86,23 +92,23 @@ export class Link<Part> {
     return this.#contact?.isMinority === true;
   }
 
-  /** Its agent has not caught up, and no other answers. */
+  /** The primary has not caught up with its cluster, and no other agent responds. */
   get isBehind(): boolean {
     return this.#primary?.isBehind === true;
   }
 
-  /** Its region's entries in the index may be outdated, although its heartbeats are not. */
+  /** The region's entries in the index may be outdated, even if its heartbeats are fresh. */
   get isDoubted(): boolean {
     return this.isSilent || this.staleness.sinceMs !== undefined || this.#primary?.isUneven === true;
   }
 
-  /** Its agent answers, and says that it lacks nothing. */
+  /** The primary is responding, and reports that it lacks nothing. */
   get isCurrent(): boolean {
     const primary = this.#primary;
     return this.#failure === undefined && primary?.isBehind === false && !primary.isStale && primary.unreached === 0;
   }
 
-  /** See `AgentStatus.excluded`. Undefined while no agent has told. */
+  /** See `AgentStatus.excluded`. Undefined until a primary has reported it. */
   get excluded(): readonly string[] | undefined {
     return this.#primary?.excluded;
   }
@@ -122,29 +128,35 @@ export class Link<Part> {
     return this.#inOrder().map(({ api }) => api);
   }
 
-  /** It costs nothing if the app is followed in this form. */
+  /**
+   * Subscribes to the app, unless it is already subscribed in this format. `kept` is a state that an earlier process
+   * saved.
+   */
   follow(app: string, wantsRows: boolean, kept?: Kept<Part>): void {
     if (this.mirror.follows(app, wantsRows)) return;
     this.mirror.follow(app, wantsRows, this.#options.clock.monotonicMs(), kept);
     this.wake();
-    // The agents may be back, and a refusal takes no time.
+    // Retry a failed link at once: the agents may be back, and a refused connection takes no time.
     if (kept === undefined && this.#failure !== undefined && !this.#isSilent)
       this.ask(undefined, () => this.mirror.tell(app));
   }
 
-  /** Whether the app's first word may still come. */
+  /** Whether the app's initial state may still arrive. */
   isAwaited({ part, failure, atMs }: Readonly<Held<Part>>): boolean {
     const mayAnswer = this.#failure === undefined || (!this.#isSilent && atMs > this.#failedMs);
     return part === undefined && failure === undefined && mayAnswer;
   }
 
-  /** Why the app's changes do not arrive; undefined while they do, and during a short move to another agent. */
+  /** Why the app's changes are not arriving. Undefined while they are, and during a short switch to another agent. */
   whyStale({ failure, staleSinceMs }: Readonly<Held<Part>>, nowMs: number): string | undefined {
     const isOverdue = staleSinceMs !== undefined && nowMs - staleSinceMs > this.#options.config.failAfterMs;
     return this.#failure ?? failure ?? (isOverdue ? "no agent has confirmed it yet" : undefined);
   }
 
-  /** Until when the parts of generations before this one may stand in for its own. The first call with a generation starts that time. */
+  /**
+   * After a restore, the time until which data from earlier generations may still be served. The first call with a new
+   * generation starts this period.
+   */
   handoverEndMs(generation: number): number {
     const { clock, config } = this.#options;
     if (generation > this.#newest.generation) this.#newest = { generation, sinceMs: clock.monotonicMs() };
@@ -210,7 +222,10 @@ export class Link<Part> {
     this.#compare(nowMs);
   }
 
-  /** A primary that is cut off or stale still answers in time, so no other question would find a better agent. */
+  /**
+   * Periodically asks another agent while the primary is isolated or stale. Such a primary still responds in time, so
+   * normal requests would never find a better agent.
+   */
   #compare(nowMs: number): void {
     const [primary, { config }] = [this.#primary, this.#options];
     if (primary === undefined) return;
@@ -239,8 +254,9 @@ export class Link<Part> {
   }
 
   /**
-   * An agent that its cluster no longer names may be cut off from it. In a region it stays until a better one answers: the halves
-   * of a region name their own agents in turn, and the lists would swing between them.
+   * Drops the agents that their cluster no longer lists, because they may be isolated from it. A region's primary stays
+   * until a better agent responds. The two halves of a split region take turns at listing their own agents, and
+   * endpoint lists would otherwise flip between them.
    */
   #leaveUnlisted(): void {
     const listed = this.#candidates();
@@ -258,6 +274,7 @@ export class Link<Part> {
     return primary.isUnlisted ? [primary.api, ...listed] : listed;
   }
 
+  /** The primary first, and then the agents whose last failure was longest ago. */
   #inOrder(): Peer<Part>[] {
     const peers = this.#candidates().map((api) => {
       const peer = this.#peers.get(api) ?? new Peer<Part>(api);
@@ -285,7 +302,7 @@ export class Link<Part> {
     peer.open(this.#connect, this.#events);
     peer.ask(round.question, nowMs);
     round.cancelHedge?.();
-    // Without hedging, the link's own questions still find out that an agent is silent.
+    // Even with hedging switched off, the link's own pings are hedged, so that it still detects an unresponsive agent.
     if (round.callers.length > 0 && mayHedge?.() === false) return;
     round.cancelHedge = clock.after(isLate ? 0 : hedgeMs, () => this.#askNext(round));
   }
@@ -312,7 +329,7 @@ export class Link<Part> {
       return this.#fail(peer, `it answered from generation ${answer.generation}, which ${wanted} has replaced`);
     }
     const round = this.#rounds.get(answer.answered);
-    // The time of a wait does not show the distance, and a round that has ended may have been one.
+    // A request that waited for a write says nothing about the round-trip time, and a finished round may have been one.
     if (asked.isTypical && round !== undefined && round.question.wait === undefined)
       this.#latency.note(nowMs - asked.sentMs);
     if (answer.regions !== undefined) this.#options.onRegions?.(answer.regions);
@@ -333,12 +350,15 @@ export class Link<Part> {
     return peer.flaws < primary.flaws && nowMs - primary.flawedSinceMs >= compareEveryMs;
   }
 
-  /** Whether there is a primary that owes nothing, or has spoken within this time and a round trip. */
+  /**
+   * Whether there is a primary that has no unanswered request, or has sent something within this time plus a round
+   * trip.
+   */
   #isHeard(nowMs: number, withinMs: number): boolean {
     const primary = this.#primary;
     if (primary === undefined) return false;
     const patienceMs = withinMs + (this.rttMs ?? 0);
-    // An idle link hears nothing for seconds, so the silence counts from its first open question.
+    // An idle link receives nothing for seconds, so the silence counts from the oldest unanswered request.
     const silentMs = Math.min(nowMs - primary.heardMs, primary.owesMs(nowMs) + this.#options.config.pingEveryMs);
     return silentMs <= patienceMs;
   }
@@ -357,23 +377,24 @@ export class Link<Part> {
     peer.isUnlisted = false;
     if (peer === this.#former) this.#former = undefined;
     this.#setPrimary(peer);
-    // The end of an earlier loading would pass for that of the next one, if the link came back to this agent.
+    // Do not keep an agent that is still sending all apps. If the link switched back to it, the end of that load would
+    // be mistaken for the end of the next one.
     if (left?.isBehind === false && left.flaws === 0 && !left.isLoading) this.#setFormer(left);
     else if (left !== undefined) this.#fail(left, left.isBehind ? "it has not caught up" : OUTDONE);
     if (this.mirror.isResuming) this.#pingAfter(0);
   }
 
-  /** Closing an agent ends its followed apps. */
+  /** Replaces the former primary. The old one is disconnected, which ends its subscriptions. */
   #setFormer(peer: Peer<Part> | undefined): void {
     if (this.#former !== undefined) this.#fail(this.#former, OUTDONE);
     this.#former = peer;
     if (peer !== undefined) peer.failedMs = this.#options.clock.monotonicMs();
   }
 
-  /** Returns whether the verdict has changed. */
+  /** Returns whether the region's contact state has changed. */
   #judgeContact(): boolean {
     const [{ contact, isMinority }, primary, { clock, config }] = [this, this.#primary, this.#options];
-    // An agent that answers but cannot speak for its region is proof of trouble there.
+    // If an agent responds but cannot represent its region, the trouble is there and not at this router.
     const isRegionAtFault = (): boolean => this.#failure === undefined || this.#options.isRegionSilent?.() === true;
     if (this.#failure === undefined && primary?.speaksForRegion === true)
       this.#contact?.heard(clock.monotonicMs(), primary.isWitnessed);

@@ -1,4 +1,8 @@
-/** Connects a link to a feed of the same process. */
+/**
+ * Connects a link (the subscribing end) to a feed (the sending end) in the same process, without a socket. An agent can
+ * thus read its own apps through the same code that reads a remote region. States are passed as objects, so both ends
+ * share the rows.
+ */
 import type { Clock } from "../clock.js";
 import type { Feed } from "../feed/feed.js";
 import type { Connect, WireReply } from "../wire/messages.js";
@@ -21,7 +25,7 @@ export function connectLocally<Part>(feed: Feed, clock: Clock): Connect<Part> {
       end: () => later(() => events.onClosed("its agent ended the connection")),
     });
     return {
-      // States are handed over whole, so it has no use for patches.
+      // Drop the `columns` request, which would enable patches. They are useless when states are passed as objects.
       send: (request) => ("columns" in request ? undefined : later(() => reader.handle(request))),
       close: () => {
         isOpen = false;

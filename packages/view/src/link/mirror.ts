@@ -1,51 +1,56 @@
 /**
- * The followed apps of one link, as its agent has sent them. When the link moves to another agent, they stay with their age until that
- * agent has sent them again.
+ * A link's cache of its subscribed apps, as the link's primary agent has sent them. One app's state is called a "part".
+ * The mirror tracks the time up to which each part is known to be current. When the link switches to another agent, the
+ * parts stay and grow older, while the mirror requests them again in batches ("resuming").
  */
 import type { AgentStatus, AppReply, LinkRequest } from "../wire/messages.js";
 
 export interface Held<Part> {
-  /** Undefined until the first word. */
+  /** Undefined until the app's initial state arrives. */
   part: Part | undefined;
-  /** Why the agent cannot tell the app's state. `part` is then an earlier one. */
+  /** Why the agent cannot send the app's state. `part` is then an earlier state. */
   failure: string | undefined;
   /** When `part` was last known to be current; undefined while the present agent keeps it current. */
   staleSinceMs: number | undefined;
-  /** When it was asked for, or when its last part arrived. */
+  /** When the app was requested, or when its last part arrived. */
   atMs: number;
-  /** Replaces the link's `currentAtMs` while the agent calls this app late. */
+  /** Replaces the mirror's `currentAtMs` while the agent reports a separate lag for this app. */
   lateSinceMs: number | undefined;
-  /** False for an app that is only here because all are followed. */
+  /** False for an app that is here only because of a subscription to all apps. */
   isFollowed: boolean;
-  /** Since when whole rows are wanted; undefined while short records do. */
+  /** Since when whole rows have been wanted. Undefined while short records (only the endpoint columns) are enough. */
   rowsSinceMs: number | undefined;
 }
 
-/** A part from an earlier process. */
+/** A part that an earlier process saved. */
 export type Kept<Part> = Pick<Held<Part>, "part" | "staleSinceMs" | "atMs">;
 
 export interface Before<Part> {
   readonly part: Part;
-  /** Since it was last known to be current, and since it arrived. */
+  /** The time since the part was last known to be current. */
   readonly ageMs: number;
+  /** The time since the part arrived. */
   readonly heldMs: number;
   readonly isOfSameAgent: boolean;
 }
 
 export interface MirrorOptions<Part> {
   readonly resumingMax: number;
-  /** Sends to every agent that follows apps for this link, also to one that it is leaving. */
+  /** Sends a request to the primary, and to a former primary that is still connected. */
   readonly tellAll: (request: LinkRequest) => void;
-  /** Its machines. A part that is undefined here is not worth keeping for `all`. */
+  /** The number of machines in a part, or undefined if a subscription to all apps need not keep the part. */
   readonly sizeOf: (part: Part) => number | undefined;
-  /** Combines a new part with the one before. By default it replaces that. */
+  /** Combines a new part with the previous one. By default, the new part replaces it. */
   readonly merge?: (next: Part, before: Before<Part>) => Part;
 }
 
 /** A failed app is requested again after a pause that doubles. */
 const RETRY_MIN_MS = 1000;
 const RETRY_MAX_MS = 16_000;
-/** So few apps that have not arrived from a new agent are probably large. They are late by themselves, and do not age the others. */
+/**
+ * If at most this many apps have yet to arrive from a new agent, they are probably large. They get their own age, and
+ * do not increase the age of the others.
+ */
 const STRAGGLERS_MAX = 16;
 
 export class Mirror<Part> {
@@ -53,21 +58,22 @@ export class Mirror<Part> {
   readonly #held = new Map<string, Held<Part>>();
   readonly #listeners = new Set<(app: string) => void>();
   #send: ((request: LinkRequest) => void) | undefined;
-  /** Followed apps that the present agent has not been told of, and those that it has not sent yet. */
+  /** The subscribed apps that have not been requested from the present agent yet. */
   #unsent: string[] = [];
+  /** The apps that have been requested again, but have not arrived. */
   readonly #resuming = new Set<string>();
   readonly #failed = new Map<string, { readonly atMs: number; readonly pauseMs: number }>();
   /** Apps with `lateSinceMs`. */
   #late: readonly string[] = [];
   /** When the apps that the present agent has not sent yet were last known to be current. */
   #leftAtMs: number | undefined;
-  /** At a worker: how much older than `currentAtMs` some regions are. */
+  /** On a worker, how much further behind than `currentAtMs` each slow region is. */
   #slowerMs: ReadonlyMap<string, number> | undefined;
   #isAll = false;
   /** The present agent has sent every change up to this time. */
   currentAtMs = -Infinity;
   machines = 0;
-  /** Every app has arrived once, since all are followed. */
+  /** The subscription to all apps has delivered every app at least once. */
   isWhole = false;
 
   constructor(options: MirrorOptions<Part>) {
@@ -83,7 +89,7 @@ export class Mirror<Part> {
     return this.#unsent.length > 0;
   }
 
-  /** The present agent has sent every followed app. */
+  /** The present agent has sent every subscribed app. */
   get hasResumed(): boolean {
     return this.#leftAtMs === undefined;
   }
@@ -109,7 +115,7 @@ export class Mirror<Part> {
     return staleSinceMs ?? lateSinceMs ?? this.currentAtMs;
   }
 
-  /** The present agent has answered a question of this time. */
+  /** Updates the ages from the present agent's response to a request that was sent at `sentMs`. */
   confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
     this.currentAtMs = Math.max(this.currentAtMs, sentMs - lagMs);
     const aheadMs = this.currentAtMs - (sentMs - lagMs);
@@ -131,7 +137,7 @@ export class Mirror<Part> {
     return this.#held.keys();
   }
 
-  /** An upper bound. */
+  /** The most by which the entry can be out of date. */
   ageMs(held: Readonly<Held<Part>>, nowMs: number): number {
     return Math.max(1, Math.ceil(nowMs - this.currentAtOf(held)));
   }
@@ -154,7 +160,10 @@ export class Mirror<Part> {
     return held?.isFollowed === true && (held.rowsSinceMs !== undefined) === wantsRows;
   }
 
-  /** Also changes between rows and short records. The present part stays until the other form has arrived. */
+  /**
+   * Subscribes to an app, or switches it between whole rows and short records. The present part stays until the new
+   * format arrives.
+   */
   follow(app: string, wantsRows: boolean, nowMs: number, kept?: Kept<Part>): void {
     const held = this.#held.get(app) ?? this.#add(app, nowMs);
     [held.isFollowed, held.rowsSinceMs] = [true, wantsRows ? nowMs : undefined];
@@ -180,7 +189,7 @@ export class Mirror<Part> {
     for (const [app, held] of this.#held) this.#forgetUnlessWanted(app, held);
   }
 
-  /** An agent takes over. */
+  /** Starts requesting all subscribed apps from a new primary. */
   attach(send: (request: LinkRequest) => void): void {
     this.#send = send;
     this.#unsent = [...this.#held].flatMap(([app, { isFollowed }]) => (isFollowed ? [app] : []));
@@ -197,7 +206,10 @@ export class Mirror<Part> {
     }
   }
 
-  /** Requests the apps again whose failure is old enough. A full agent sends nothing by itself once it has room. */
+  /**
+   * Requests failed apps again once their pause is over. An agent that rejected an app for lack of room does not send
+   * it by itself later.
+   */
   retry(nowMs: number): void {
     for (const [app, { atMs, pauseMs }] of this.#failed) {
       if (nowMs < atMs + pauseMs) continue;
@@ -231,7 +243,10 @@ export class Mirror<Part> {
     this.tell(app);
   }
 
-  /** From the agent that the link is leaving. It counts until the present one has sent the app, and proves no age. */
+  /**
+   * Accepts an update from the former primary, as long as the new one has not sent the app. The app's age keeps
+   * growing.
+   */
   takeMeanwhile({ app, part }: AppReply<Part>, nowMs: number): void {
     const held = this.#held.get(app);
     if (part === undefined || held?.isFollowed !== true || held.staleSinceMs === undefined) return;
@@ -246,7 +261,7 @@ export class Mirror<Part> {
     held.atMs = nowMs;
   }
 
-  /** The agent has sent all its apps, so the others are gone. */
+  /** Handles the end of a load of all apps. Any app that the agent has not sent no longer exists. */
   takeWhole(): void {
     if (!this.#isAll) return;
     this.isWhole = true;

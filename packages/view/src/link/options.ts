@@ -1,4 +1,8 @@
-/** What a link needs of its owner: a router for its links to regions, and a worker for those to the routers. */
+/**
+ * The options of a `Link`, the connection over which an agent subscribes to apps in another cluster. A router creates
+ * one link for each region, and a worker creates one to the routers. `Part` is the type of one app's state on that
+ * link.
+ */
 import type { Clock } from "../clock.js";
 import type { LinkConfig } from "../config.js";
 import type { Connect, KnownPlace } from "../wire/messages.js";
@@ -9,20 +13,23 @@ export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMa
   readonly clock: Clock;
   readonly config: LinkConfig;
   readonly connect: Connect<Part>;
-  /** Of short records. */
+  /** The columns to request for apps whose whole rows are not needed. */
   readonly columns: Columns;
   /** The cluster's agents, the preferred one first. */
   readonly agents: () => readonly string[];
-  /** An agent of an earlier generation has been replaced, and is not believed. */
+  /**
+   * The cluster's current generation. Responses from an earlier one are rejected, because a restore has replaced that
+   * data.
+   */
   readonly generation?: () => number;
-  /** False if a late agent is waited for. */
+  /** Whether a slow request may also be sent to a second agent. */
   readonly mayHedge?: () => boolean;
   /**
-   * Only for a router's link to a region, which then decides whether that region is lost. Returns whether a silence is known to be the
-   * region's, and not this router's own.
+   * Set only for a router's link to a region, which then decides whether that region is lost. Returns whether an outage
+   * is known to be the region's fault, rather than this router's.
    */
   readonly isRegionSilent?: () => boolean;
-  /** An app's state has arrived. */
+  /** Called whenever an app's state arrives. */
   readonly onUpdate?: (() => void) | undefined;
   readonly onRegions?: (regions: readonly KnownPlace[]) => void;
 }

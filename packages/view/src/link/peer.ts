@@ -1,4 +1,7 @@
-/** One agent at the other end of a link: its connection, the questions that it owes, and its last failure. */
+/**
+ * One agent at the other end of a link. A `Peer` holds the connection to that agent, its unanswered requests, its last
+ * failure, and the health that it last reported. `Link` compares its peers to choose the one from which it reads apps.
+ */
 import { messageOf } from "@patina/base";
 import type { LinkConfig } from "../config.js";
 import type { AgentStatus, Channel, Connect, LinkReply, LinkRequest, Question, WireReply } from "../wire/messages.js";
@@ -6,17 +9,17 @@ import { Receiver } from "./receiver.js";
 
 export interface PeerEvents<Part> {
   onReply(peer: Peer<Part>, reply: LinkReply<Part>): void;
-  /** Any byte shows that the agent and the way to it work. */
+  /** Called for any received byte, which shows that the agent and the network work. */
   onLife(peer: Peer<Part>): void;
   onClosed(peer: Peer<Part>, reason: string): void;
 }
 
 export class Peer<Part> {
   readonly api: string;
-  /** When each open question was sent, the oldest first. */
+  /** When each unanswered request was sent, with the oldest first. */
   readonly #sentMs = new Map<number, number>();
   #channel: Channel | undefined;
-  /** The time of a connection's first answer includes its handshakes. */
+  /** A connection's first response includes the handshakes, so its round-trip time is not typical. */
   #hasAnswered = false;
   #failures = 0;
   #closedMs = -Infinity;
@@ -25,15 +28,15 @@ export class Peer<Part> {
   failedMs = -Infinity;
   failure = "not asked yet";
   isBehind = false;
-  /** It was asked for all apps, and has not sent them all. */
+  /** The agent was asked for all apps, and has not finished sending them. */
   isLoading = false;
-  /** As its last answer said. */
+  /** This field and the next four come from the agent's last response. `AgentStatus` describes them. */
   unreached = 0;
   isWitnessed = false;
   isStale = false;
   isUneven = false;
   excluded: readonly string[] | undefined;
-  /** Its cluster no longer names it. */
+  /** The agent's cluster no longer lists it. */
   isUnlisted = false;
   /** Since when it has had `flaws`. */
   flawedSinceMs = Infinity;
@@ -46,17 +49,24 @@ export class Peer<Part> {
     return this.#channel !== undefined;
   }
 
-  /** Of two agents that answer, a link prefers the one with fewer. Being unlisted decides only between agents without another flaw. */
+  /**
+   * The number of problems that the agent has. A link prefers the agent with fewer. Being unlisted counts as half a
+   * problem, and only if there is no other.
+   */
   get flaws(): number {
-    return this.unreached + Number(this.isStale) || Number(this.isUnlisted) / 2;
+    const reported = this.unreached + Number(this.isStale);
+    return reported || Number(this.isUnlisted) / 2;
   }
 
-  /** An agent does not if it lacks its region's rows, or cannot tell which members run. */
+  /**
+   * Whether a response counts as contact with the region. It does not if the agent lacks the region's rows, or cannot
+   * tell which members are running.
+   */
   get speaksForRegion(): boolean {
     return !this.isBehind && (this.unreached === 0 || this.isWitnessed);
   }
 
-  /** How long its oldest open question has waited. */
+  /** How long the oldest unanswered request has been waiting. */
   owesMs(nowMs: number): number {
     const [oldestMs = nowMs] = this.#sentMs.values();
     return nowMs - oldestMs;
@@ -101,7 +111,7 @@ export class Peer<Part> {
     this.send(question);
   }
 
-  /** Undefined for a question that it was not asked. */
+  /** Notes that a request was answered. Returns undefined if no such request is outstanding. */
   takeAnswered(ask: number): { readonly sentMs: number; readonly isTypical: boolean } | undefined {
     const sentMs = this.#sentMs.get(ask);
     if (sentMs === undefined) return undefined;
@@ -115,8 +125,11 @@ export class Peer<Part> {
     { behind, unreached = 0, stale_ms: staleMs, uneven, excluded, witnessed }: AgentStatus,
     nowMs: number,
   ): void {
-    [this.isBehind, this.isStale, this.isUneven] = [behind === true, staleMs !== undefined, uneven === true];
-    [this.unreached, this.excluded] = [unreached, excluded ?? this.excluded];
+    this.isBehind = behind === true;
+    this.isStale = staleMs !== undefined;
+    this.isUneven = uneven === true;
+    this.unreached = unreached;
+    this.excluded = excluded ?? this.excluded;
     this.isWitnessed = witnessed === true;
     this.flawedSinceMs = this.flaws === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
     // An agent with flaws goes to the end of the order, so that the next comparison is with another one.

@@ -1,9 +1,13 @@
-/** Turns what one connection carries into whole states. A state shows only once all of it has arrived, so no reader sees half of one. */
+/**
+ * Reassembles the messages of one link connection into whole app states. The sender splits long messages into pieces,
+ * and sends changes as patches against the previous state. A state is returned only once all of it has arrived, so no
+ * client sees half of an update.
+ */
 import { assert, must } from "@patina/base";
 import type { AppReply, LinkReply, WireReply } from "../wire/messages.js";
 import { applyPatch } from "../wire/patch.js";
 
-/** Of all texts that are under way. An agent sends far less, since each region limits its apps. */
+/** Limits the total size of partly received messages. An agent sends far less, because each region limits its apps. */
 const PIECES_CHARS_MAX = 384 << 20;
 
 export class Receiver<Part> {
@@ -12,7 +16,7 @@ export class Receiver<Part> {
   readonly #pieces = new Map<string, string>();
   #chars = 0;
 
-  /** Undefined unless it completes something. Throws if the reply does not follow from the earlier ones. */
+  /** Returns the reply that this message completes, if any. Throws if the message does not fit the earlier ones. */
   take(reply: Exclude<WireReply<Part>, { readonly mark: number }>): LinkReply<Part> | undefined {
     if ("forget" in reply) {
       this.#bases.delete(reply.forget);

@@ -1,18 +1,23 @@
-/** One question of a link on its way through the agents. All callers of one moment share it. */
+/**
+ * A round is one request on a link, which may be sent to several agents in turn until one responds. Callers that ask at
+ * the same moment share a round. `Link` drives the round, and this file holds its state and derives each caller's
+ * result from the response.
+ */
 import type { Cancel } from "../clock.js";
 import type { Answer, AppReply, Question } from "../wire/messages.js";
 import type { Mirror } from "./mirror.js";
 import type { Peer } from "./peer.js";
 
 export type Told<Part> =
-  /** `isUnsent`: the agent works, but the app's latest state is still on its way. */
+  /** An agent responded. `isUnsent` means that the app's latest state is still on its way. */
   | {
       readonly api: string;
       readonly reply: AppReply<Part> | undefined;
       readonly waited: boolean | undefined;
       readonly isUnsent: boolean;
-      /** How stale that agent's copy is, and when the reply arrived if that was before the answer. */
+      /** How stale the responding agent's replica is. */
       readonly staleMs: number;
+      /** When the app's state arrived, if it came through a subscription before this response. */
       readonly arrivedMs?: number | undefined;
     }
   | { readonly api?: undefined; readonly failure: string };
@@ -30,7 +35,7 @@ export class Round<Part> {
   /** Agents that may still answer. */
   readonly open = new Set<Peer<Part>>();
   readonly reasons: string[] = [];
-  /** The answer of an agent that has not caught up. It counts if no other comes. */
+  /** The response of an agent that has not caught up. It is used if no better one arrives. */
   secondBest: { readonly peer: Peer<Part>; readonly answer: Answer<Part>; readonly sentMs: number } | undefined;
   cancelHedge: Cancel | undefined;
   cancelDeadline: Cancel | undefined;
@@ -41,7 +46,7 @@ export class Round<Part> {
     this.callers = callers;
   }
 
-  /** False if the round did not wait for this agent. */
+  /** Stops waiting for this agent. Returns false if the round was not waiting for it. */
   giveUpOn(peer: Peer<Part>, reason: string): boolean {
     if (!this.open.delete(peer)) return false;
     this.reasons.push(`${peer.api}: ${reason}`);
@@ -54,7 +59,10 @@ export class Round<Part> {
   }
 }
 
-/** What an answer tells each caller. `mirror` has the apps that its agent has sent before it, if that is the link's primary. */
+/**
+ * Returns a function that gives each caller its result. A response omits subscribed apps, so they are read from
+ * `mirror`, which is passed only if the agent is the link's primary.
+ */
 export function toldBy<Part>(api: string, answer: Answer<Part>, mirror: Mirror<Part> | undefined) {
   const { apps = [], owed = [], waited, stale_ms: staleMs = 0 } = answer;
   const sent = new Map(apps.map((reply) => [reply.app, reply]));

@@ -1,21 +1,30 @@
-/** How stale a link's agent has said that its copy is. That is kept apart from the link's own age, which decides when machines go. */
+/**
+ * Tracks how stale the agent at the other end of a link says that its replica is, that is, how far it may lag behind
+ * its own region. This adds to the age of responses. It is kept separate from the link's own age, which decides when an
+ * unreachable region's machines are dropped.
+ */
 import type { AgentStatus } from "../wire/messages.js";
 
-/** Ages grow from the time that was last taken. Each new one makes the view compose all apps of the region again. */
+/**
+ * `sinceMs` advances only in steps of at least this size, because each change makes the view rebuild all of the
+ * region's apps.
+ */
 const RETAKEN_AFTER_MS = 5000;
-/** The same time seems a little earlier after a slow question. */
+/** A margin for slow requests, after which the same moment appears to be slightly earlier. */
 const JITTER_MS = 1000;
 
 export class Staleness {
-  /** Set while the copy may lack changes: it has all that are older than this time. It outlasts a failure of the link. */
+  /**
+   * Set while the replica may lack changes, to the time up to which it is complete. It survives a failure of the link.
+   */
   sinceMs: number | undefined;
 
-  /** 0 for a current copy. */
+  /** How far behind the replica is, or 0 if it is current. */
   msAt(nowMs: number): number {
     return this.sinceMs === undefined ? 0 : Math.max(1, Math.ceil(nowMs - this.sinceMs));
   }
 
-  /** Takes the answer to a question of this time. Returns whether `sinceMs` has changed. */
+  /** Processes the response to a request that was sent at `sentMs`. Returns whether `sinceMs` has changed. */
   take(sentMs: number, { stale_ms: staleMs }: AgentStatus): boolean {
     const [before, now] = [this.sinceMs, staleMs === undefined ? undefined : sentMs - staleMs];
     if (before !== undefined && now !== undefined && now >= before && now - before <= RETAKEN_AFTER_MS + JITTER_MS)

@@ -1,6 +1,8 @@
 /**
- * The apps that a router follows for its workers. Workers share the router's room: while plenty is left any may take it, and the rest is
- * kept for those that have little. So neither unknown names nor one worker's apps make the router refuse another worker's app.
+ * Counts the subscriptions that a router holds on behalf of its workers ("readers"), and shares its capacity fairly
+ * between them. While there is plenty of room, any worker may subscribe to more apps. The last part is reserved for
+ * workers with few subscriptions. As a result, neither lookups of unknown names nor one worker's many apps make the
+ * router reject another worker's app.
  */
 import { AppError, must } from "@patina/base";
 import type { ViewConfig } from "../config.js";
@@ -9,7 +11,7 @@ import type { View } from "../view.js";
 export interface HeldAppsOptions {
   readonly view: View;
   readonly config: ViewConfig;
-  /** Whether the map is whole, and has no such app. */
+  /** Whether the router's map is complete, and has no such app. */
   readonly isUnknown: (app: string) => boolean;
   readonly onChanged: (app: string) => void;
 }
@@ -20,15 +22,16 @@ interface Held {
 }
 
 interface Share {
-  /** The reader's apps, and the unknown names among them. */
+  /** The number of the worker's subscriptions. `names` lists those that are for unknown names. */
   apps: number;
   readonly names: Set<string>;
 }
 
-/** Parts of `appsMax`: for unknown names, and from where on only readers within their share get a further app. */
+/** The fraction of `appsMax` that unknown names may take before workers are limited to their quota. */
 const NAMES_PART = 0.1;
+/** The same for all subscriptions. */
 const OPEN_PART = 0.9;
-/** What a reader gets although others have taken those parts. */
+/** What each worker may still subscribe to once those fractions are used up. */
 const SHARE = { names: 10, apps: 100 };
 
 export class HeldApps {
@@ -41,7 +44,7 @@ export class HeldApps {
     this.#options = options;
   }
 
-  /** Keeps the app followed until `release`. Throws `too-many`. */
+  /** Keeps the app subscribed until `release`. Throws `too-many`. */
   hold(app: string, need: "endpoints" | "rows", reader: object): void {
     const share = this.#shares.get(reader) ?? { apps: 0, names: new Set() };
     this.#shares.set(reader, share);

@@ -1,4 +1,8 @@
-/** A router's links, one for each region of its map, and the changes of the map that concern many apps at once. */
+/**
+ * Manages a router's links, one to each region in its map of apps. It opens and closes links as regions come and go. It
+ * also detects changes that affect many apps at once, such as a region's overdue heartbeat or new location, and tells
+ * its listeners which cached apps to rebuild.
+ */
 import {
   gradeOf,
   isPartial,
@@ -16,7 +20,10 @@ import { type Columns, columnsOf } from "../wire/parts.js";
 import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
 
 export interface RouterMap extends Pick<RouterView, "fib" | "regions" | "complete" | "expected"> {
-  /** This router's copy of the index may lack changes: it cannot store them, or some other router is late. A region publishes to only one. */
+  /**
+   * This router's replica of the index may lack changes, because it cannot store them or another router's changes are
+   * overdue. Each region publishes to only one router.
+   */
   readonly isStale?: boolean;
 }
 
@@ -32,8 +39,9 @@ export interface RegionLinksOptions {
 
 interface Linked {
   readonly link: RegionLink;
-  /** As texts, to notice changes: where the region is found, and what orders it among the others. */
+  /** A fingerprint of the region's generation, agents and freshness. When it changes, the link is tested at once. */
   whereabouts: string;
+  /** A fingerprint of what ranks the region among the others. When it changes, the region's apps are rebuilt. */
   rank: string;
 }
 
@@ -46,19 +54,21 @@ export class RegionLinks {
   readonly #linked = new Map<string, Linked>();
   readonly #appListeners = new Set<(app: string | undefined) => void>();
   readonly #regionListeners = new Set<(region: string, link: RegionLink | undefined) => void>();
+  /** A fingerprint of everything that decides for which regions the index can be trusted. */
   #doubts = "";
   #staleSinceMs: number | undefined;
   /**
-   * Regions that answer while the index is stale, and of which no heartbeat has arrived since that began, or the next one is `overdue`.
-   * Staleness alone says nothing: the survivor of two routers is stale too, and gets every heartbeat.
+   * While the index is stale, the regions that respond on their links but whose heartbeats are not arriving. `overdue`
+   * lists those whose next heartbeat is overdue, and `all` adds those without a heartbeat since the index became stale.
+   * Staleness alone proves nothing: the survivor of two routers is stale too, but receives every heartbeat.
    */
   unheard: { readonly all: readonly string[]; readonly overdue: readonly string[] } = { all: [], overdue: [] };
   #places = "";
   #locations: ReadonlyMap<string, Location | undefined> = new Map();
   #cancelLook: Cancel | undefined;
-  /** Grows whenever a plan may come out differently, although the app's routes are the same. */
+  /** Increases whenever a lookup's plan may change although the app's routes are the same. */
   edition = 0;
-  /** Of the short records that regions send. */
+  /** The columns that regions send when whole rows are not needed. */
   readonly columns: Columns;
 
   constructor(options: RegionLinksOptions) {
@@ -66,7 +76,7 @@ export class RegionLinks {
     this.columns = columnsOf(options.config.endpointRules);
   }
 
-  /** The map, with the links' round trips and verdicts. */
+  /** The map, together with each link's round-trip time and contact state. */
   get view(): RouterView {
     return {
       ...this.#options.map(),
@@ -81,7 +91,7 @@ export class RegionLinks {
   /** The same object until a region comes, goes or moves. */
   get locations(): ReadonlyMap<string, Location | undefined> {
     const { regions } = this.#options.map();
-    // A map that has just been loaded calls apps absent at once, so its regions must not wait for the next look.
+    // A newly loaded map reports apps as absent at once, so its regions must not wait for the next `reconcile`.
     if (regions.size !== this.#locations.size) this.#locations = new Map(placesOf(regions));
     return this.#locations;
   }
@@ -90,7 +100,7 @@ export class RegionLinks {
     return new Map([...this.#linked].map(([region, { link }]) => [region, link]));
   }
 
-  /** For a region of the map. */
+  /** Returns the link to a region of the map, and creates it if necessary. */
   to(region: string): RegionLink {
     return (this.#linked.get(region) ?? this.#add(region)).link;
   }
@@ -105,7 +115,7 @@ export class RegionLinks {
     this.#appListeners.add(listener);
   }
 
-  /** Calls the listener for each region that there is or that comes, and without a link when it goes. */
+  /** Calls the listener for each existing and each new region, and without a link when a region is removed. */
   onRegion(listener: (region: string, link: RegionLink | undefined) => void): void {
     this.#regionListeners.add(listener);
     for (const [region, { link }] of this.#linked) listener(region, link);
@@ -125,7 +135,8 @@ export class RegionLinks {
       const state = view.regions.get(region);
       const { grade } = gradeOf(state, now, config);
       const linked = this.#linked.get(region) ?? this.#add(region);
-      linked.link.handoverEndMs(state?.generation ?? 0); // The handover also runs out while nobody asks.
+      // Starts the handover period after a restore, even if no client asks.
+      linked.link.handoverEndMs(state?.generation ?? 0);
       const whereabouts = JSON.stringify([state?.generation, state?.apis, grade === "fresh"]);
       if (whereabouts !== linked.whereabouts && state !== undefined) linked.link.ask(undefined, () => undefined);
       const rank = JSON.stringify([state?.generation, grade, rttRank(linked.link.rttMs)]);
@@ -157,7 +168,10 @@ export class RegionLinks {
     this.unheard = { all: silentFor(Math.min(overdueMs, staleMs)), overdue: silentFor(overdueMs) };
   }
 
-  /** No router has had the region's heartbeat lately, although this one hears the other routers and has been in steady contact with another region. */
+  /**
+   * Whether the region, and not this router, is at fault. No router has received its heartbeat recently, although this
+   * router can reach the other routers and has had steady contact with another region.
+   */
   #isSilentForAll(region: string): boolean {
     const { clock, config, linkConfig, map } = this.#options;
     const { regions, isStale = false } = map();

@@ -1,4 +1,8 @@
-/** What a router tells a stale worker about that worker's own region: only what a current agent of the region has sent. */
+/**
+ * Builds a router's replies to a worker that reads its own region through the router, because the worker's replica is
+ * stale. The router relays only data from an agent whose replica is current. Anything else might be no better than what
+ * the worker has, and is reported as a failure.
+ */
 import type { FeedSource } from "../feed/source.js";
 import type { RegionLink } from "../sources/region-answers.js";
 import type { AppReply, RegionPart } from "../wire/messages.js";
@@ -21,7 +25,10 @@ export function relayedReply(
   return { app, part: part.age_ms === undefined ? part : { ...part, age_ms: Math.ceil(part.age_ms + nowMs - atMs) } };
 }
 
-/** Flaws of other regions and of the index do not count, since nothing that is relayed depends on them. */
+/**
+ * The status that the worker receives. Problems of other regions and of the index are left out, because no relayed data
+ * depends on them.
+ */
 export function relayedStatus(link: RegionLink | undefined, nowMs: number): ReturnType<FeedSource["status"]> {
   const lagMs = nowMs - (link?.mirror.allCurrentAtMs ?? -Infinity);
   if (link === undefined || !Number.isFinite(lagMs)) return { generation: 0, lag_ms: 0, relays: true, unreached: 1 };

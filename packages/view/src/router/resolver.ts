@@ -1,6 +1,7 @@
 /**
- * Answers `/placement` at a router. Without `max_age` it asks every region of the plan now, which for a followed app is a few bytes each
- * way. With `max_age` it takes what the view has, as long as that is young enough.
+ * Resolves `/placement` requests on a router. Without `max_age`, it asks every region in the lookup's plan for the
+ * app's current state, which for a subscribed app costs a few bytes each way. With `max_age`, it uses the cached state
+ * if that is recent enough.
  */
 import { appNameProblem, asAppError } from "@patina/base";
 import {
@@ -27,7 +28,7 @@ export interface Resolved {
   readonly corrections: readonly Correction[];
 }
 
-/** A placement from the view alone. It can be given again with new ages. */
+/** A placement built from cached states alone. It can be served again with updated ages. */
 export interface Recalled {
   readonly placement: Placement;
   /** The present ages of its regions; undefined once it is outdated or too old. */
@@ -43,7 +44,10 @@ export interface ResolverOptions {
   readonly onAsked?: (outcome: string, tookMs: number) => void;
 }
 
-/** A large state does not fit into an answer. The question is repeated until that state has arrived, for at most this long. */
+/**
+ * A large app does not fit into a response, and is sent separately. The request is repeated until the app has arrived,
+ * for at most this long.
+ */
 const UNSENT_WAIT_MS = 1500;
 const UNSENT_AGAIN_MS = 50;
 
@@ -54,7 +58,7 @@ export class Resolver {
     this.#options = options;
   }
 
-  /** Undefined if a region has to be asked, or the index answers. */
+  /** Returns undefined if any region has to be asked, or is known only from the index. */
   recall(app: string, options: ResolveOptions): Recalled | undefined {
     const { clock, links, source } = this.#options;
     const plan = source.plan(app, options);
@@ -76,7 +80,10 @@ export class Resolver {
     return placement.regions.every((it) => it.source === "kept") ? { placement, agesAt } : undefined;
   }
 
-  /** Gives `earlier` again, a placement for the same question, if the regions still say the same. Throws `too-many`. */
+  /**
+   * Asks the regions. If nothing has changed, the result is `earlier`, a previous placement for the same request.
+   * Throws `too-many`.
+   */
   resolve(app: string, options: ResolveOptions, done: (resolved: Resolved) => void, earlier?: Placement): void {
     const { clock, source, view } = this.#options;
     const plan = source.plan(app, options);
@@ -93,7 +100,10 @@ export class Resolver {
     });
   }
 
-  /** A followed app keeps its last known machines when its region falls silent. A full view only costs that. */
+  /**
+   * Subscribes to the app, so that its last known machines remain if a region becomes unreachable. If the view is full,
+   * the lookup works without that.
+   */
   #follow({ app, asks }: Plan): Seen | undefined {
     if (asks.length === 0 || appNameProblem(app) !== undefined) return undefined;
     try {
@@ -120,7 +130,8 @@ export class Resolver {
       if (answers.push(answer) === asks.length) done(answers);
     };
     if (asks.length === 0) return done(answers);
-    // A silent region would cost its whole deadline. That is only worth it if the caller would get nothing otherwise.
+    // Asking an unresponsive region takes the whole deadline, which is worthwhile only if the caller would otherwise
+    // get nothing.
     const hasOthers = isFound || asks.some(({ region }) => !links.to(region).isSilent);
     for (const ask of asks) {
       const recalled = plan.keptMaxMs > 0 ? this.#recall(plan, ask) : undefined;
@@ -142,7 +153,8 @@ export class Resolver {
         const isUnsent = told.api !== undefined && told.isUnsent;
         if (isUnsent && clock.monotonicMs() - beganMs < UNSENT_WAIT_MS && links.find(ask.region) !== undefined)
           return void clock.after(UNSENT_AGAIN_MS, () => this.#ask(plan, ask, take, beganMs));
-        const { part, failure = isUnsent ? "its machines are still on their way" : "its agent sent no state" } =
+        const whyNoState = isUnsent ? "its machines are still on their way" : "its agent sent no state";
+        const { part, failure = whyNoState } =
           told.api === undefined ? { part: undefined, ...told } : (told.reply ?? {});
         const nowMs = clock.monotonicMs();
         const { waited, staleMs = 0, arrivedMs = nowMs } = told.api === undefined ? {} : told;

@@ -1,4 +1,8 @@
-/** Sends a router's view to the workers that follow apps through it. */
+/**
+ * Supplies the feed through which workers subscribe to apps at a router. A worker gets each app's state in all regions
+ * except its own, from the router's cache (the view), together with the lag of the router's links. A worker with a
+ * stale replica can instead request `only` its own region, which `relay.ts` handles.
+ */
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
 import { Feed } from "../feed/feed.js";
@@ -22,9 +26,15 @@ export interface RouterFeedOptions {
 
 type Status = ReturnType<FeedSource["status"]>;
 
-/** Thousands of workers ask each second. They share one status, whose lags are those at the end of this time. */
+/**
+ * Thousands of workers request the status every second, so it is cached for this long. Its lags are computed for the
+ * end of that time, so that they are never too low.
+ */
 const STATUS_KEEP_MS = 10;
-/** A healthy link to a near region stays below this. Naming every region would make each status several times as long. */
+/**
+ * Regions with up to this lag share one figure, which covers any healthy link to a nearby region. Listing every region
+ * would make each status several times as long.
+ */
 const SHARED_LAG_MAX_MS = 400;
 
 export class RouterFeed implements FeedSource {
@@ -59,7 +69,7 @@ export class RouterFeed implements FeedSource {
 
   replyOf(app: string, wish: Wish): AppReply<AnyPart> | undefined {
     const { clock, links, view } = this.#options;
-    // The view tells of the next change only once it has been asked, so a relay has to ask it too.
+    // The view reports an app's next change only after the app has been read, so read it even for a relay.
     const { placement, isPending, hasPartialMap, names, madeMs } = view.peek(app, this.#needOf(wish));
     if (wish.only !== undefined) return relayedReply(links.find(wish.only), app, clock.monotonicMs());
     if (isPending) return undefined;
@@ -80,7 +90,7 @@ export class RouterFeed implements FeedSource {
     return this.#status.status;
   }
 
-  /** Links that still count as working share one lag, apart from slow ones. A stale region has its age in each app's state. */
+  /** Working links share one lag, apart from slow ones. A stale region's age is sent in each app's state instead. */
   #statusAt(nowMs: number): Status {
     const { links } = this.#options;
     const all = [...links.all()];
@@ -113,7 +123,10 @@ export class RouterFeed implements FeedSource {
     return list;
   }
 
-  /** A worker with other rules may read columns that this router's short records lack. */
+  /**
+   * Whether the router needs whole rows for this worker. A worker with different endpoint rules may read columns that
+   * the router does not normally fetch.
+   */
   #needOf(wish: Wish): "endpoints" | "rows" {
     const known = this.#needs.get(wish);
     if (known !== undefined) return known;

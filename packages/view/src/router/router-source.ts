@@ -1,4 +1,8 @@
-/** Fills a router's view: follows each app in the regions that the map names for it, and merges what they send. */
+/**
+ * Supplies the data for a router's view, its in-memory cache of apps. It subscribes to each requested app in the
+ * regions that the index lists for it, and merges their states into one placement. If the app has no healthy machine
+ * there, it also subscribes in regions for which the index may be out of date.
+ */
 import {
   type Ask,
   type Correction,
@@ -34,11 +38,11 @@ export interface RouterSourceOptions {
   readonly viewConfig: ViewConfig;
   readonly links: RegionLinks;
   readonly switches: () => Switches;
-  /** A region has denied a route of the index. */
+  /** Called when a region does not have an app that the index lists for it. */
   readonly onCorrection: (correction: Correction) => void;
 }
 
-/** What the regions of one app have said so far. */
+/** Collects the regions' states of one app while its snapshot is being built. */
 interface Heard {
   readonly need: Need;
   readonly answers: RegionAnswer[];
@@ -47,18 +51,24 @@ interface Heard {
   expiresAtMs: number;
 }
 
-/** A region that has no address yet, or no turn, may get one without any change of the app. */
+/**
+ * How soon to plan again if a region was not asked, because it has no address or was over the limit. That can change
+ * without any change to the app.
+ */
 const UNASKED_AGAIN_MS = 1000;
 const AWAITED = "its first answer is on its way";
 
 export class RouterSource implements ViewSource {
   readonly #options: RouterSourceOptions;
-  /** By app, the regions in which it is followed. */
+  /** The regions in which each app is subscribed. */
   readonly #followedIn = new Map<string, readonly string[]>();
   readonly #wantRows = new Set<string>();
-  /** Apps without a passing machine. Doubts come and go with every heartbeat of a large fleet, and outdate only these. */
+  /**
+   * The apps without a healthy machine. In a large fleet, the index's reliability changes with almost every heartbeat,
+   * and only these apps need rebuilding then.
+   */
   readonly #unserved = new Set<string>();
-  /** By app, a region for each stale worker that takes it from there. */
+  /** For each app, one region per stale worker to which the app is being relayed. */
   readonly #relayed = new Map<string, readonly string[]>();
   readonly #listeners = new Set<(app: string | undefined) => void>();
   #overdue = "";
@@ -89,7 +99,9 @@ export class RouterSource implements ViewSource {
     this.#options.links.onChanged(listener);
   }
 
-  /** Call it when an app's routes have changed. A followed app is followed in its new regions before anybody asks. */
+  /**
+   * Call it when an app's routes have changed. A subscription extends to the app's new regions before any client asks.
+   */
   onRoutes(app: string): void {
     const before = this.#followedIn.get(app);
     if (before !== undefined) {
@@ -99,7 +111,7 @@ export class RouterSource implements ViewSource {
     for (const name of [app, ...relatedNames(app)]) for (const listener of this.#listeners) listener(name);
   }
 
-  /** Follows a followed app in this region too, whatever the index says, until `endRelay`. */
+  /** Extends an app's subscription to this region, whatever the index says, until `endRelay`. */
   relay(app: string, region: string): void {
     this.#relayed.set(app, [...(this.#relayed.get(app) ?? []), region]);
     this.#followIn(app, this.#followedIn.get(app) ?? []);

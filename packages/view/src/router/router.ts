@@ -1,4 +1,8 @@
-/** Assembles the parts with which a router answers: for the agent, and for the simulator. */
+/**
+ * Wires together the components with which a router serves lookups: its links to the regions, its cache of apps (the
+ * view), the resolver for `/placement`, and the feed for workers. Both the real agent and the simulator start a router
+ * in this way.
+ */
 import type { Correction } from "@patina/placement";
 import type { ViewConfig } from "../config.js";
 import type { Feed } from "../feed/feed.js";
@@ -15,11 +19,11 @@ export interface RouterOptions extends RegionLinksOptions, Pick<ResolverOptions,
 
 export interface Router {
   readonly links: RegionLinks;
-  /** Has to be told when an app's routes change. */
+  /** The caller must call `source.onRoutes` whenever an app's entries in the index change. */
   readonly source: RouterSource;
   readonly view: View;
   readonly resolver: Resolver;
-  /** For the links of workers. */
+  /** Serves the workers' subscriptions. */
   readonly feed: Feed;
   readonly close: () => void;
 }

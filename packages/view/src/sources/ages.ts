@@ -1,18 +1,32 @@
-/** The ages in a `Composed`, which grow while its placement stays the same. */
+/**
+ * Builds the functions that compute the age of an app's snapshot, which is the most by which it can be out of date. The
+ * age changes while the snapshot stays the same, so it is computed for each request. A region that is sending its
+ * changes is as old as its link's last confirmation. The data of a stale or unreachable region grows older with the
+ * clock.
+ */
 import type { PlacedRegion } from "@patina/placement";
 import type { Held, Mirror } from "../link/mirror.js";
 import type { Composed } from "../seen.js";
 import type { FleetPart, RegionPart } from "../wire/messages.js";
 
-/** An empty list of regions stands for all links, without the regions that age with the clock. */
+/**
+ * With an empty list of regions, the function returns the age of all links, and ignores the regions that age with the
+ * clock.
+ */
 type AgeOf = Composed["ageMs"];
 
-/** A function of its own, since a closure in the caller would keep all the caller's variables for as long as the app is followed. */
+/**
+ * The age of an app on a link to one region. This is a separate function because a closure in the caller would retain
+ * all the caller's variables for as long as the app is subscribed.
+ */
 export function regionAgeOf(mirror: Mirror<RegionPart>, held: Readonly<Held<RegionPart>>, region: string): AgeOf {
   return (nowMs, wanted) => (isWanted(region, wanted) ? mirror.ageMs(held, nowMs) : 0);
 }
 
-/** A router's link to a slow region ages only that region. */
+/**
+ * The age of an app on a worker's link to a router. If the router's link to a region is slow, only that region is
+ * older.
+ */
 export function fleetAgeOf(mirror: Mirror<FleetPart>, held: Readonly<Held<FleetPart>>): AgeOf {
   return (nowMs, wanted) => {
     const regions = held.part?.regions ?? [];
@@ -27,7 +41,10 @@ function isWanted(region: string, wanted: readonly string[] | undefined): boolea
   return wanted === undefined || wanted.length === 0 || wanted.includes(region);
 }
 
-/** `live` has the ages of the links that send changes; the other regions age with the clock. */
+/**
+ * Combines the ages of a snapshot built at `madeMs`. `live` has the age functions of the links that are sending
+ * changes.
+ */
 export function ageAt(regions: readonly PlacedRegion[], madeMs: number, live: readonly AgeOf[]): AgeOf {
   const ageing = regions.filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
   const [only] = live;

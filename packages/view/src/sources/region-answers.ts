@@ -1,4 +1,8 @@
-/** Turns what a region has sent into the answer that a placement is merged from. */
+/**
+ * Converts an app's state as a region has sent it over a link (a `RegionPart`) into the `RegionAnswer` from which a
+ * placement is merged. The conversion adds up the state's age. For an unreachable region, it also decides how long the
+ * last known machines are still served.
+ */
 import type { Ask, RegionAnswer } from "@patina/placement";
 import type { Link } from "../link/link.js";
 import type { Held } from "../link/mirror.js";
@@ -7,19 +11,25 @@ import type { AnyPart, RegionPart } from "../wire/messages.js";
 
 export type RegionLink = Link<RegionPart>;
 
-/** The machines of a part, for the limits of memory. Undefined if the region does not have the app. */
+/**
+ * The number of machines in a part, which counts towards the memory limits. Undefined if the region does not have the
+ * app.
+ */
 export function sizeOfRegionPart({ class: cls, machines }: RegionPart): number | undefined {
   return cls === null ? undefined : machines.length;
 }
 
-/** The part as a caller with this need gets it. Only rows can be too short. */
+/**
+ * Sets `shortened` according to the caller's need. Missing columns or values matter only to a caller that needs whole
+ * rows.
+ */
 export function partFor(need: Need, part: RegionPart): RegionPart {
   if (need === "rows") return part.short === true ? { ...part, shortened: true } : part;
   const { shortened, ...enough } = part;
   return shortened === undefined ? part : enough;
 }
 
-/** Until when a caller of rows waits for them, although short records are here. */
+/** If only short records have arrived so far, the time until which a caller waits for the whole rows. */
 export function rowsAwaitedUntilMs(
   { part, rowsSinceMs = -Infinity }: Readonly<Held<AnyPart>>,
   withinMs: number,
@@ -27,13 +37,15 @@ export function rowsAwaitedUntilMs(
   return part?.short === true ? rowsSinceMs + withinMs : -Infinity;
 }
 
-/** How old a part is on its way from the region's writers. */
+/** The components of a part's age. */
 export interface Ages {
-  /** Of the link. It is 0 for an answer that the region gives now, and while the link's own age is counted elsewhere. */
+  /**
+   * The link's age. It is 0 for a response that the region gives now, and where the link's age is counted elsewhere.
+   */
   readonly linkMs: number;
-  /** Since the part arrived, which is how much the age in it has grown. */
+  /** The time since the part arrived, by which any age stated in it has grown. */
   readonly heldMs: number;
-  /** Of the answering agent's copy as a whole. */
+  /** How stale the responding agent's whole replica is. */
   readonly staleMs: number;
 }
 
@@ -51,6 +63,7 @@ export function answerOf(region: string, part: RegionPart, ages: Ages, waited?: 
   const { class: cls, generation } = part;
   const hasWaited = waited === undefined ? {} : { hasWaited: waited };
   const isStale = ages.staleMs > 0;
+  // A stale agent cannot prove that its region lacks the app.
   if (cls === null && isStale) return { region, outcome: "unreachable", reason: STALE };
   if (cls === null) return { region, outcome: "not-here", generation, ...hasWaited };
   const behindMs = behindMsOf(part, ages);
@@ -58,7 +71,7 @@ export function answerOf(region: string, part: RegionPart, ages: Ages, waited?: 
   return { region, outcome: "here", generation, ...machinesIn(part), ...age, ...hasWaited };
 }
 
-/** Why a part is not the region's answer; undefined if it is of the generation that was asked for. */
+/** Returns a reason if the part is from a generation that a restore has since replaced. */
 export function whyReplaced({ generation }: Ask, part: RegionPart | undefined): string | undefined {
   return part !== undefined && part.generation < generation
     ? `generation ${generation} has not answered yet`
@@ -69,11 +82,11 @@ export interface Keeping {
   readonly app: string;
   readonly need: Need;
   readonly nowMs: number;
-  /** The age at which a silent region loses its machines. */
+  /** The age at which an unreachable region's machines are dropped. */
   readonly keepMs: number;
 }
 
-/** For a region that does not answer, with its last known machines while they are kept. */
+/** The answer for a region that does not respond, with its last known machines for as long as they are kept. */
 export function unreachable(ask: Ask, reason: string, link: RegionLink, keeping: Keeping): RegionAnswer {
   const answer = { region: ask.region, outcome: "unreachable", reason } as const;
   const held = link.mirror.get(keeping.app);
@@ -85,7 +98,10 @@ export function unreachable(ask: Ask, reason: string, link: RegionLink, keeping:
   return { ...answer, last: { ...machinesIn(partFor(keeping.need, held.part)), ageMs } };
 }
 
-/** The last moment of an app's last known machines. Those of a replaced generation last only for the handover. */
+/**
+ * When an app's last known machines are dropped. After a restore, those of the old generation last only for a short
+ * handover period.
+ */
 export function keptUntilMs({ generation }: Ask, link: RegionLink, { app, nowMs, keepMs }: Keeping): number {
   const held = link.mirror.get(app);
   if (held?.part === undefined || held.part.class === null) return -Infinity;

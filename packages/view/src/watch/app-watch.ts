@@ -1,7 +1,9 @@
 /**
- * The state of one watched app in each region, and one question's list of it, with its latest changes, so that a returning watcher can resume. A token names a
- * position in this history. A token of another agent, or one that is too old, starts over with a notice. Watchers have
- * no queues: each reads on from its own token, so a slow one costs no more than what it is being sent.
+ * Turns the changes of one watched app into events for clients that stream them. It keeps the app's state in each
+ * region, the endpoint list for one selection, and a short history of events, so that a watcher can resume after
+ * reconnecting. A token identifies a position in that history. If a token is from another agent or too old, the watcher
+ * gets a notice and a new snapshot. Watchers have no queues: each reads on from its own token, so a slow watcher costs
+ * no more than what is being sent to it.
  */
 import { assert } from "@patina/base";
 import {
@@ -19,7 +21,10 @@ type Listed = Partial<Pick<CallerList, "endpoints" | "complete">>;
 
 /** One event for a watcher. */
 export type WatchEvent =
-  /** All regions: sent first, after any gap, and for a change that no other event tells. An unknown app has `missing` and no `endpoints`. */
+  /**
+   * The state of all regions. It is sent first, after any gap, and for a change that no other event can express. An
+   * unknown app has `missing` and no `endpoints`.
+   */
   | {
       readonly snapshot: {
         readonly app: string;
@@ -43,7 +48,10 @@ export interface WatchLine {
 }
 
 export interface WatchConfig {
-  /** Changes kept for slow and returning watchers, and their characters. Those of the latest update are always kept. */
+  /**
+   * The most events, and the most characters, kept for slow and returning watchers. The latest update's events are
+   * always kept.
+   */
   readonly historyMax: number;
   readonly historyCharsMax: number;
 }
@@ -55,17 +63,18 @@ export class AppWatch {
   readonly #epoch: string;
   readonly #config: WatchConfig;
   readonly #question: Question;
-  /** The nearest first. */
+  /** The app's regions, with the nearest first. */
   #regions: ReadonlyMap<string, PlacedRegion> = new Map();
+  /** The missing regions, while the lookup's result is `unknown`. */
   #unknown: readonly Missing[] | undefined;
-  /** What the list is made of besides the regions' states. */
+  /** Everything other than the regions' states on which the list depends, kept to detect changes. */
   #grounds: unknown;
   #isComplete: boolean | undefined;
   /** `Listed` as JSON, without its braces. */
   #listed = '"endpoints":[],"complete":true';
   readonly #history: WatchLine[] = [];
   #historyChars = 0;
-  /** The changes of the latest update. */
+  /** The number of events that the latest update produced. */
   #latest = 0;
   #changes = 0;
   #snapshot: WatchLine | undefined;
@@ -76,7 +85,7 @@ export class AppWatch {
     this.app = app;
     this.#epoch = epoch;
     this.#config = config;
-    // Released callers of a watch use the whole list, and must not get a lost region beside a live one.
+    // Released clients use every endpoint in the list, so they must not get a lost region beside a live one.
     this.#question = { ...question, omitsLost: true };
   }
 
@@ -86,8 +95,8 @@ export class AppWatch {
   }
 
   /**
-   * Takes the app's new state, and notes an event for each region that differs. All of them have the new list, so that a machine that
-   * changes its region is never missing.
+   * Accepts the app's new state, and records an event for each region that differs. Every event carries the whole new
+   * list, so that a machine that moves between regions is never missing.
    */
   update(known: Known, at: Viewpoint): void {
     const { regions, missing, result, complete } = known.placement;
@@ -111,11 +120,13 @@ export class AppWatch {
     const gone = [...before.regions.keys()].filter((region) => !this.#regions.has(region));
     const events = [...changed.map((region) => ({ region })), ...gone.map((region) => ({ gone: region }))];
     const snapshot = (): WatchLine => this.snapshot();
-    // `gone` would say that the app has left its region, and no other event says that it has become absent.
+    // The result has changed to or from `unknown`. Only a snapshot can say so: `gone` would claim that the app has left
+    // its region, and no event says that it has become absent.
     if (before.isUnknown !== (this.#unknown !== undefined) && changed.length === 0) return this.#note([snapshot]);
-    // Each event repeats the list, so those of many regions would be many states.
+    // Each event repeats the list, so send one snapshot if the events of many regions would be too large.
     if ((events.length - 1) * this.#listed.length > this.#config.historyCharsMax) return this.#note([snapshot]);
-    // Readers append a new region to those that they have, and released ones take `complete` only from a snapshot.
+    // Clients append a new region to those that they have, and released clients read `complete` only from a snapshot. A
+    // different order or completeness therefore needs a snapshot.
     const appended = [...new Set([...before.regions.keys(), ...namesOf(changed)])].filter((it) => !gone.includes(it));
     const isUntold =
       !isEqual(appended, [...this.#regions.keys()]) ||
@@ -150,7 +161,7 @@ export class AppWatch {
     return (this.#snapshot = { text: `{"snapshot":${text},"token":${JSON.stringify(this.token)}}` });
   }
 
-  /** The list is the longest part, and becomes text only once. */
+  /** Appends the endpoint list, which is the longest part of an event and is serialised only once. */
   #withList(fields: object): WatchLine {
     return { text: `${JSON.stringify(fields).slice(0, -1)},${this.#listed}}` };
   }

@@ -1,11 +1,12 @@
 /**
- * Works off changed apps, and lets an app whose turn was long rest before its next one. A large app that changes all the time so
- * takes a fifth of the agent's time, and no other app waits through its rests.
+ * Processes changed apps, for example to update their watchers, and rate-limits each app separately. After its turn, an
+ * app has a cooldown in proportion to the time that the turn took. A large app that changes constantly therefore uses
+ * about a fifth of the agent's time, and no other app has to wait for its cooldown.
  */
 import { Backlog } from "../backlog.js";
 import type { Cancel, Clock } from "../clock.js";
 
-/** An app rests this many times as long as its turn took. */
+/** An app's cooldown is this multiple of the time that its turn took. */
 const REST_FACTOR = 4;
 /** A process that was frozen in the middle of a turn must not keep that app waiting for four times as long. */
 const REST_MAX_MS = 1000;
@@ -16,7 +17,7 @@ export class RestingApps {
   readonly #backlog: Backlog;
   readonly #resting = new Map<string, { readonly cancel: Cancel; isDue: boolean }>();
 
-  /** `work` must not throw. After its turn every app rests for at least `gapMs`. */
+  /** `work` must not throw. `gapMs` is the shortest cooldown. */
   constructor(clock: Clock, gapMs: number, work: (app: string) => void) {
     this.#clock = clock;
     this.#work = work;
@@ -43,7 +44,7 @@ export class RestingApps {
       this.#resting.delete(app);
       if (resting.isDue) this.#backlog.add(app);
     });
-    const resting = { cancel, isDue: this.#backlog.delete(app) }; // Its own turn may have asked for another.
+    const resting = { cancel, isDue: this.#backlog.delete(app) }; // `work` may have queued the same app again.
     this.#resting.set(app, resting);
   }
 }

@@ -1,4 +1,8 @@
-/** What a feed has to know of a part, whether a region or a router tells it, and its form with short records. */
+/**
+ * Helper functions for a "part", which is one app's state as it is sent over a link, either by a region or by a router.
+ * They measure a part, and reduce its rows to "short records" with only the columns that endpoint lists need. A change
+ * to any other column then costs the subscriber nothing.
+ */
 import {
   ENDPOINT_COLUMNS,
   type EndpointRules,
@@ -11,7 +15,7 @@ import type { AnyPart } from "./messages.js";
 /** The columns of short records, in lower case. */
 export type Columns = ReadonlySet<string>;
 
-/** All that a list of endpoints with these rules reads of a row. */
+/** Every column that is needed to build an endpoint list with these rules. */
 export function columnsOf({ addressColumn, only }: EndpointRules): Columns {
   return new Set([...ENDPOINT_COLUMNS, addressColumn, ...Object.keys(only)].map((name) => name.toLowerCase()).sort());
 }
@@ -29,14 +33,14 @@ export function hasAge(part: AnyPart): boolean {
   return "regions" in part ? part.regions.some(({ ageMs }) => ageMs > 0) : part.age_ms !== undefined;
 }
 
-/** The columns that name workers always stay. `hosts` has them. */
+/** Reduces a row to `columns`, plus the columns that hold worker names, which are the keys of `hosts`. */
 export function shortRecord(row: MachineRow, columns: Columns, hosts: RegionMachines["hosts"] = {}): MachineRow {
   const record: Record<string, unknown> = {};
   for (const name in row) if (columns.has(name.toLowerCase()) || Object.hasOwn(hosts, name)) record[name] = row[name];
   return record;
 }
 
-/** The note of a move may have a copy of the machine's row. */
+/** Also shortens the copies of rows that the notes of moving machines contain. */
 export function withShortNotes<T extends Pick<RegionMachines, "hosts" | "moves">>(region: T, columns: Columns): T {
   if (region.moves === undefined) return region;
   const notes = Object.entries(region.moves).map(([id, note]): [string, Moves[string]] => [
@@ -57,7 +61,10 @@ export function shortPart(part: AnyPart, columns: Columns): AnyPart {
   return { ...part, regions, short: true };
 }
 
-/** Readers of 0.2.0 do not know `shortened`. A machine that is left out is the only way to tell them that an app is incomplete. */
+/**
+ * Adapts a part for subscribers of 0.2.0, which do not know `shortened`. Claiming that a machine was left out is the
+ * only way to tell them that the app is incomplete.
+ */
 export function legacyPart(part: AnyPart): AnyPart {
   if (!("regions" in part)) return part.shortened === true ? { left_out: 1, ...part } : part;
   return { ...part, regions: part.regions.map((it) => (it.shortened === true ? { leftOut: 1, ...it } : it)) };

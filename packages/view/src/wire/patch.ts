@@ -1,6 +1,7 @@
 /**
- * The difference between two states of an app, for links and for `followed.db`. States are never changed in place, and a row that has
- * not changed is usually the same object in both. So finding the difference compares pointers, and only changed rows become text.
+ * Computes and applies the difference between two states of an app. Links send these patches instead of whole states,
+ * and workers save them in `followed.db`. States are immutable, and an unchanged row is usually the same object in
+ * both. The difference can therefore be found by comparing pointers, and only changed rows are serialised.
  */
 import { assert } from "@patina/base";
 import type { MachineRow, RegionMachines } from "@patina/endpoints";
@@ -13,7 +14,10 @@ type Region = Pick<RegionMachines, "hosts" | "moves">;
 /** The field with a region's rows. */
 type List = "machines" | "instances";
 
-/** Undefined if a reader sees no difference. With `columns`, the patch is for a reader of short records. */
+/**
+ * Returns undefined if a subscriber would see no difference. With `columns`, only those columns of the rows are
+ * compared and sent.
+ */
 export function patchOf(before: AnyPart, after: AnyPart, columns?: Columns): PartPatch | undefined {
   if (before === after) return undefined;
   if (!("regions" in before && "regions" in after))
@@ -30,7 +34,7 @@ export function patchOf(before: AnyPart, after: AnyPart, columns?: Columns): Par
   return isSame ? fields : { ...fields, regions };
 }
 
-/** Throws if the patch is not one of this state. */
+/** Throws if the patch does not fit this state. */
 export function applyPatch<Part>(before: Part, patch: PartPatch): Part {
   const after = applyToRegion(before as Fields, patch, "machines");
   if (patch.regions === undefined) return after as Part;
@@ -59,6 +63,7 @@ function regionPatch(before: Region, after: Region, list: List, columns: Columns
   return rows === undefined ? fields : { ...fields, rows };
 }
 
+/** Describes `after` as new rows and ranges of `before`. Returns undefined if the lists are equal. */
 function rowsPatch(before: Rows, after: Rows, record: (row: MachineRow) => MachineRow): RegionPatch["rows"] {
   if (before === after) return undefined;
   const shorter = Math.min(before.length, after.length);
@@ -85,7 +90,10 @@ function rowsPatch(before: Rows, after: Rows, record: (row: MachineRow) => Machi
   return before.length === after.length && (isOneRun || after.length === 0) ? undefined : pieces;
 }
 
-/** Finds a row in `before`: the same object, or else one that is no longer there and looks the same. */
+/**
+ * Returns a function that finds a row's index in `before`: that of the same object, or else of an equal row that is not
+ * in `after`.
+ */
 function placesIn(before: Rows, after: Rows, record: (row: MachineRow) => MachineRow) {
   const byRow = new Map(before.map((row, at) => [row, at]));
   const staying = new Set(after);

@@ -1,6 +1,8 @@
 /**
- * Adds to a region's word what only a worker behind a cut knows: that it runs, and what it has written since. All else is the region's word,
- * so drains, removals and claims hold although the worker's own copy lacks them.
+ * Corrects the app state that a worker with a stale replica reads from its own region through a router. A worker behind
+ * a network partition knows two things that the region does not: that it is running, and what it has written since.
+ * Everything else is taken from the relayed state, so drains, removals and other workers' claims apply although the
+ * worker's own replica lacks them.
  */
 import { type EndpointRules, machineIdOf, type MachineRow, WORKER_COLUMN } from "@patina/endpoints";
 import type { RegionPart } from "../wire/messages.js";
@@ -8,16 +10,18 @@ import type { RegionPart } from "../wire/messages.js";
 export interface Knowledge {
   readonly worker: string | undefined;
   readonly rules: EndpointRules;
-  /** The app in the worker's own copy. */
+  /** The app's state in the worker's own replica. */
   readonly own: RegionPart | undefined;
+  /** Whether the worker has written this machine since its replica became stale. */
   readonly hasWritten: (id: string) => boolean;
 }
 
-/** The same object if the worker has nothing to add. */
+/** Returns `relayed` itself if the worker has nothing to add. */
 export function amended(told: RegionPart, knowledge: Knowledge): RegionPart {
   return withOwnConfirmed(withOwnWorker(withOwnWrites(told, knowledge), knowledge), knowledge);
 }
 
+/** Applies the worker's own writes and deletions, except to machines that another worker has claimed. */
 function withOwnWrites(told: RegionPart, { worker, own, rules, hasWritten }: Knowledge): RegionPart {
   if (own === undefined) return told;
   const writtenIn = ({ machines }: RegionPart): Map<string, MachineRow> =>
@@ -40,7 +44,7 @@ function withOwnWrites(told: RegionPart, { worker, own, rules, hasWritten }: Kno
   return { ...told, class: own.class === "serving" ? own.class : told.class, machines };
 }
 
-/** The region may lack this worker's changes, but the worker has just added them. */
+/** Removes this worker from the unconfirmed ones. The region may lack its changes, but they have just been added. */
 function withOwnConfirmed(told: RegionPart, { worker }: Knowledge): RegionPart {
   const { unconfirmed = {}, ...out } = told.out ?? {};
   if (worker === undefined || !Object.hasOwn(unconfirmed, worker)) return told;
@@ -48,7 +52,10 @@ function withOwnConfirmed(told: RegionPart, { worker }: Knowledge): RegionPart {
   return { ...told, out: others.length === 0 ? out : { ...out, unconfirmed: Object.fromEntries(others) } };
 }
 
-/** An exclusion in `out` still hides the machines. So does what the worker has said about itself and its registrars behind the cut. */
+/**
+ * Removes this worker from those that are down, and uses its own view of its registrars' leases. Its machines stay
+ * hidden if either side knows of an exclusion, such as a drain.
+ */
 function withOwnWorker(told: RegionPart, { worker, own }: Knowledge): RegionPart {
   const { hosts = {}, out = {} } = told;
   if (worker === undefined || !Object.values(hosts).some((down) => Object.hasOwn(down, worker))) return told;

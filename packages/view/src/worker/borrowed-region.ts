@@ -1,9 +1,11 @@
 /**
- * A stale worker's own region, taken from a router that follows it at a current agent. It has a link of its own, so that neither its
- * beginning nor its end disturbs the other regions, and it has only the apps that somebody asks this worker for.
+ * Lets a worker with a stale replica read ("borrow") its own region's apps through a router, which gets them from an
+ * agent that is current. Otherwise, a worker with a full disk or blocked gossip would keep serving deleted machines.
+ * Borrowing uses a separate link, so that starting and stopping it does not disturb the other regions. It covers only
+ * the apps that clients request from this worker.
  *
- *   own copy ──stale for borrowAfterMs──► asks the routers ──one is current──► borrows ──the copy is current──► own copy
- *                                                ▲──none has been current for borrowedKeepMs──┘
+ *   own replica ──stale for borrowAfterMs──► asks the routers ──one is current──► borrows ──caught up──► own replica
+ *                                                   ▲──none has been current for borrowedKeepMs──┘
  */
 import { type EndpointRules, WHOLE_REGION } from "@patina/endpoints";
 import type { Cancel, Clock } from "../clock.js";
@@ -29,15 +31,23 @@ export interface BorrowedRegionOptions {
 }
 
 export interface Borrowed {
-  /** Its age is that of this moment. */
+  /** The app's state, with its age as of now. */
   readonly part: RegionPart;
-  /** More than 0 if it may lack changes all the same: no router is current any more, or it has rows that only the stale copy vouches for. */
+  /**
+   * More than 0 if the state may still lack changes, because no router is current any more, or because it includes rows
+   * from the stale replica.
+   */
   readonly staleMs: number;
-  /** Of the way through the router. */
+  /** The age of the link through the router. */
   readonly ageMs: Composed["ageMs"];
 }
 
-/** `awaited`: it is asked for the first time, and a router is about to tell. `kept`: it is no longer current, but younger than the own copy. */
+/**
+ * The status of a borrowed app:
+ * - `awaited`: it has just been requested, and a router is about to send it.
+ * - `live`: a router is sending its changes.
+ * - `kept`: it is no longer current, but is more recent than the worker's own replica.
+ */
 type Standing = "awaited" | "live" | "kept";
 
 export const LOOK_EVERY_MS = 500;
@@ -45,12 +55,12 @@ export const LOOK_EVERY_MS = 500;
 export class BorrowedRegion {
   readonly #options: BorrowedRegionOptions;
   readonly #holders = new Map<string, number>();
-  /** Apps without a standing are answered from the own copy. */
+  /** An app without a status is served from the worker's own replica. */
   readonly #standings = new Map<string, Standing>();
   readonly #listeners = new Set<(app: string) => void>();
   #link: RegionLink | undefined;
   #cancelLook: Cancel | undefined;
-  /** The region has drained or removed this worker, which then has nothing to add. */
+  /** The region has drained or removed this worker, which then adds none of its own writes to the relayed state. */
   #isExcluded = false;
   #isClosed = false;
 
@@ -72,7 +82,7 @@ export class BorrowedRegion {
     this.#listeners.add(listener);
   }
 
-  /** Until `release`, the app is borrowed whenever the own copy is stale. */
+  /** Until `release`, the app is borrowed whenever the worker's replica is stale. */
   hold(app: string): void {
     this.#holders.set(app, (this.#holders.get(app) ?? 0) + 1);
     if (this.#cancelLook === undefined) this.#look();
@@ -89,12 +99,14 @@ export class BorrowedRegion {
     if (this.#standings.delete(app)) this.#tell(app);
   }
 
-  /** Callers should wait, since the own copy may have only machines that are long gone. */
+  /**
+   * Whether callers should wait for the router, because the worker's replica may have only machines that are long gone.
+   */
   isAwaited(app: string): boolean {
     return this.#standings.get(app) === "awaited";
   }
 
-  /** What replaces the app's part of the own copy. Undefined if that has to do. */
+  /** The state to serve instead of `ownPart`, or undefined if the worker has to use its own replica. */
   instead(app: string, ownPart: RegionPart | undefined): Borrowed | undefined {
     const link = this.#link;
     const [standing, held] = [this.#standings.get(app), link?.mirror.get(app)];
@@ -120,7 +132,7 @@ export class BorrowedRegion {
     return this.#options.own.staleMs?.() ?? 0;
   }
 
-  /** It repeats while the own copy is stale. */
+  /** Opens or closes the link, and updates each app's status. It reschedules itself while the replica is stale. */
   #look(): void {
     const { clock, own, viewConfig } = this.#options;
     const staleMs = this.#isClosed ? 0 : this.#staleMs;
@@ -130,7 +142,8 @@ export class BorrowedRegion {
       this.#link?.close();
       this.#link = undefined;
     } else if (staleMs >= viewConfig.borrowAfterMs) this.#link ??= this.#open();
-    // While no router is current, the link only asks. So the halves of a region cost a router no app.
+    // Subscribe only once a router is current, so that a region with two stale halves adds no subscriptions to the
+    // routers.
     if (this.#link?.isCurrent === true) for (const app of this.#holders.keys()) this.#link.follow(app, true);
     const [wasExcluded, excluded] = [this.#isExcluded, this.#link === undefined ? [] : this.#link.excluded];
     this.#isExcluded = excluded?.some((name) => name === own.worker || name === WHOLE_REGION) ?? wasExcluded;
@@ -156,7 +169,10 @@ export class BorrowedRegion {
     return link;
   }
 
-  /** A router of an earlier release ignores `only`. It is left at its first answer, before it is asked for any app. */
+  /**
+   * A router of an earlier release ignores `only`. It is disconnected at its first response, before any app is
+   * requested.
+   */
   readonly #connect: Connect<RegionPart> = (api, events) => {
     const channel = this.#options.connect(api, {
       ...events,
@@ -169,7 +185,7 @@ export class BorrowedRegion {
     return channel;
   };
 
-  /** Returns whether the app's standing has changed. */
+  /** Returns whether the app's status has changed. */
   #judge(app: string): boolean {
     const [before, standing] = [this.#standings.get(app), this.#standingOf(app)];
     if (standing === undefined) this.#standings.delete(app);
@@ -187,10 +203,12 @@ export class BorrowedRegion {
       return isComing ? "awaited" : undefined;
     }
     if (link.isCurrent && link.whyStale(held, nowMs) === undefined) return "live";
-    // Behind a cut, the own copy has the later changes of this side. A frozen one has none.
+    // Behind a network partition, the replica still receives this side's changes, so it soon becomes the better source.
+    // A replica that cannot be written never does.
     const keepMs = own.isFrozen?.() === true ? Infinity : viewConfig.borrowedKeepMs;
     const isYoung = this.#ageMs(app, nowMs) <= Math.min(keepMs, this.#staleMs);
-    // An app that has gone back to the own copy returns only once it is live, so that it does not swing.
+    // An app that has fallen back to the replica is borrowed again only once it is live, so that it does not flip back
+    // and forth.
     return isYoung && this.#standings.has(app) ? "kept" : undefined;
   }
 

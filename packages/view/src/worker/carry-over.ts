@@ -1,27 +1,31 @@
 /**
- * A router that has just started knows less than the worker that turns to it. So the worker keeps the machines of regions that the
- * router cannot tell about.
+ * Merges a router's new state of an app with the state that a worker already has. A router that has just started may
+ * know less than the worker that switches to it. The worker therefore keeps its last known machines in the regions for
+ * which the router has none.
  */
 import type { PlacedRegion } from "@patina/placement";
 import type { FleetPart } from "../wire/messages.js";
 import type { Before } from "../link/mirror.js";
 
 export interface KeptRegion extends PlacedRegion {
-  /** Only for a region that was carried over: the age at which it goes. */
+  /** For a region that was carried over, the age at which it is dropped. */
   readonly ageMaxMs?: number;
 }
 
-/** A region stays for up to `keepMs` while the router cannot reach it, or the router's map is not whole. */
+/**
+ * A region is kept for up to `keepMs` while the router cannot reach it, or the router's map is incomplete (`blind`).
+ */
 export function carryOver(next: FleetPart, before: Before<FleetPart>, keepMs: number): FleetPart {
   const told = new Set(next.regions.filter(({ source }) => source !== "index").map(({ region }) => region));
   const carried = before.part.regions.flatMap((last: KeptRegion): KeptRegion[] => {
     if (last.source === "index" || told.has(last.region)) return [];
     const reason = next.missing.find(({ region }) => region === last.region)?.reason;
-    // A router that has sent the machines itself, and drops them now, has reasons: they are too old, or were rolled back.
+    // If the same router sent these machines and now omits them, it does so on purpose: they are too old, or a restore
+    // has replaced them.
     const isDropped = before.isOfSameAgent && last.ageMaxMs === undefined;
     if (isDropped || (reason === undefined && next.blind !== true)) return [];
     const ageMs = last.ageMs === 0 ? before.ageMs : Math.ceil(last.ageMs + before.heldMs);
-    // A lost region stays lost until some router has heard it.
+    // A lost region stays lost until some router has contact with it.
     const isLost = next.regions.some(({ region, contact }) => region === last.region && contact === "lost");
     const verdict = isLost ? { contact: "lost" as const } : {};
     const note = reason ?? "the router's map is not whole";

@@ -1,4 +1,8 @@
-/** What a worker's view needs of the worker's own copy of its region. */
+/**
+ * The interface through which a worker's cache of apps (the view) reads the worker's own region. The regional agent
+ * implements it on top of its replica. Besides each app's state, it reports whether the replica is stale or the worker
+ * is isolated, so that the view can read the region through a router instead.
+ */
 import type { Spellings } from "@patina/placement";
 import type { AppReply, RegionPart } from "../wire/messages.js";
 
@@ -6,23 +10,26 @@ export interface OwnRegion {
   readonly name: string;
   /** The operator has stated that the fleet has no routers, and the worker knows of none. */
   readonly isStandalone?: () => boolean;
-  /** The worker has confirmed that statement with its peers, so no other region exists. */
+  /** The worker has confirmed with its peers that it is standalone, so no other region exists. */
   readonly isWholeFleet?: () => boolean;
-  /** The name that this host's machines have in their rows. */
+  /** The worker name that this host's machines have in their rows. */
   readonly worker?: string;
   replyOf(app: string): AppReply<RegionPart>;
   spellingsOf(lower: string): Spellings | undefined;
-  /** More than 0 while this agent's copy as a whole may lack changes: it has all that are older than this. */
+  /** More than 0 while the whole replica may lack changes. It has all changes that are older than this. */
   staleMs?(): number;
-  /** Whether this agent has written the machine while its copy was stale, so that the other agents may lack that. */
+  /** Whether this agent wrote the machine while its replica was stale, so that the other agents may lack the write. */
   hasWritten?(app: string, id: string): boolean;
-  /** True while the copy takes no changes at all, as on a full disk. */
+  /** True while the replica cannot store any changes, as on a full disk. */
   isFrozen?(): boolean;
-  /** Since when this agent hears less than half of its region. */
+  /** Since when this agent has been cut off, meaning that it can reach less than half of its region. */
   cutOffSinceMs?(): number | undefined;
-  /** It is cut off, but routers tell it which of the others run. */
+  /** This agent is cut off, but the routers' roll call tells it which other agents are running. */
   isWitnessed?(): boolean;
-  /** It is cut off, and the other hosts of its region do not answer on any port. So its proxies cannot reach their machines either. */
+  /**
+   * This agent is cut off, and the region's other hosts respond on no port, so its proxies cannot reach their machines
+   * either.
+   */
   reachesNoPeer?(): boolean;
   /** The listener is called with an app or name that may have changed, or with undefined for all. */
   onChanged(listener: (app: string | undefined) => void): void;

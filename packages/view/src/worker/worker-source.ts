@@ -1,6 +1,8 @@
 /**
- * Fills a worker's view: its own region from its own rows unless those are stale, and all others through a router. Without a router,
- * followed apps stay as last known, and no other app counts as absent, unless the region is the whole fleet.
+ * Supplies the data for a worker's view, its in-memory cache of apps. The worker's own region comes from its replica,
+ * unless that is stale (see `borrowed-region.ts`), and all other regions come through a router. While no router is
+ * reachable, subscribed apps keep their last known machines. No app is then reported as absent, unless this region is
+ * the whole fleet.
  */
 import { type EndpointRules, withTrustedCopies } from "@patina/endpoints";
 import {
@@ -29,17 +31,19 @@ export interface WorkerSourceOptions {
   readonly clock: Clock;
   readonly viewConfig: ViewConfig;
   readonly linkConfig: LinkConfig;
-  /** A router sends what a connection's first requests ask for. */
+  /**
+   * Opens a connection to a router. Its first requests decide whether it carries the other regions or the worker's own.
+   */
   readonly connect: Connect<AnyPart>;
   readonly routers: () => readonly string[];
   readonly own: OwnRegion;
   readonly rules: EndpointRules;
-  /** How long other regions keep their machines while no router can tell about them. */
+  /** How long the other regions' machines are kept while no router reports on them. */
   readonly keepMs: number;
   readonly onUpdate?: () => void;
 }
 
-/** The other regions' share of a `Composed`. */
+/** What the other regions contribute to an app's snapshot. */
 interface Far {
   readonly regions: readonly PlacedRegion[];
   readonly missing: readonly Missing[];
@@ -50,12 +54,14 @@ interface Far {
   readonly liveAge?: Composed["ageMs"];
 }
 
-/** The own region's share. With a failure, it may have machines beyond those of `here`. */
+/**
+ * What the worker's own region contributes. If `failure` is set, the region may have more machines than `here` lists.
+ */
 export interface Own {
   readonly here?: PlacedRegion | undefined;
   readonly failure?: string;
   readonly isPending?: boolean;
-  /** Only if it comes through a router. */
+  /** The age of the link, if the region is read through a router. */
   readonly liveAge?: Composed["ageMs"] | undefined;
 }
 
@@ -109,8 +115,9 @@ export class WorkerSource implements ViewSource {
   }
 
   /**
-   * How the own region stands while this worker hears less than half of it. Without a router, the worker is more likely to be cut off than
-   * its region is to be lost. If a router reaches a current agent, the region is whole, and usually only this host's gossip port is closed.
+   * How to rank the worker's own region while the worker can reach less than half of it. If no router is reachable
+   * either, it is more likely that the worker is isolated than that the region is lost. If a router reaches a current
+   * agent, the region is intact, and usually only this host's gossip port is blocked.
    */
   ownStanding(hearsRouter: boolean): Pick<PlacedRegion, "contact" | "minority"> {
     const { own, clock } = this.#options;
@@ -119,7 +126,7 @@ export class WorkerSource implements ViewSource {
     return hearsRouter && clock.monotonicMs() >= this.#lostAtMs ? { contact: "lost" } : {};
   }
 
-  /** Why a worker that knows no router cannot speak for other regions. */
+  /** Explains why a worker that knows no router cannot answer for other regions. */
   get whyNoRouter(): string {
     return this.#options.own.isStandalone?.() === true
       ? "this worker is not in step with its peers, so it cannot answer for the whole fleet"
@@ -134,7 +141,7 @@ export class WorkerSource implements ViewSource {
   setRegions(places: readonly KnownPlace[]): void {
     const regions = new Map<string, Location | undefined>([[this.#options.own.name, undefined]]);
     for (const { region, location } of places) regions.set(region, location);
-    // A router that is still loading must not make a worker forget the regions of its followed apps.
+    // A router that is still loading must not make the worker forget the regions of its subscribed apps.
     if (places.length === 0 || JSON.stringify([...regions]) === JSON.stringify([...this.regions])) return;
     this.regions = regions;
     this.#tellAll();
@@ -187,7 +194,7 @@ export class WorkerSource implements ViewSource {
     const complete = far.isWhole === true && missing.length === 0 && regions.every(isWhole);
     const empty = complete ? "absent" : "unknown";
     const placement = { app, result: regions.length > 0 ? "found" : empty, complete, regions, missing } as const;
-    // The own region's machines are current whatever the routers do.
+    // An app that runs only in this region does not age with the link to the router.
     const dependsOnRouter = far.regions.length > 0 || regions.length === 0;
     const liveAges = [dependsOnRouter ? far.liveAge : undefined, liveAge].filter((it) => it !== undefined);
     const ownUntilMs = Math.min(isPending ? nowMs + LOOK_EVERY_MS : Infinity, nowMs < lostAtMs ? lostAtMs : Infinity);
@@ -202,7 +209,10 @@ export class WorkerSource implements ViewSource {
     };
   }
 
-  /** The app in the own region. Only a followed app is taken from a router. */
+  /**
+   * The app's state in the worker's own region. A stale worker reads it through a router only if it subscribes to the
+   * app.
+   */
   own(app: string, need: Need): Own {
     const { own } = this.#options;
     if (this.borrowed.isAwaited(app)) return { failure: STALE_HERE, isPending: true };

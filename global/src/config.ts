@@ -1,9 +1,13 @@
-/** The configuration of a global agent: that of every agent, the regions that may publish, and its features. */
+/**
+ * The schema of a router's (global agent's) configuration file. It extends the settings that every agent has with the
+ * regions that may publish (`borders`), the rules for endpoints, and the sections of the optional features. The
+ * descriptions also appear in the manual's configuration reference.
+ */
 import { agentConfigSchema, endpointsConfigSchema, sectionsOf } from "@patina/daemon";
 import { z } from "zod";
 import * as features from "./features.js";
 
-/** The tables are fixed, because regions publish to them. */
+/** There is no `schema` setting: a router's tables are fixed, because regions publish into them. */
 export const globalConfigSchema = agentConfigSchema.omit({ schema: true }).extend({
   borders: z
     .strictObject({

@@ -1,4 +1,8 @@
-/** Offers the router's map and its ways to the regions to the features. */
+/**
+ * Builds the context through which optional features, such as DNS, the Consul API and the dashboard, use a router. It
+ * gives them the router's map of apps to regions (`rib`), its cache of subscribed apps (`view`), and a way to send
+ * requests to the regions' agents. Features depend only on this context, and not on the router's own classes.
+ */
 import type { Daemon } from "@patina/daemon";
 import { catalogOnDemand, type GlobalContext } from "@patina/features";
 import type { Rib } from "@patina/placement";
@@ -22,6 +26,7 @@ interface Parts {
 export function featureContext({ daemon, routes, rib, files, reloads, borders, resolving }: Parts): GlobalContext {
   const { config, router } = resolving;
   const distance = (region: string): number => router.links.find(region)?.rttMs ?? Number.MAX_VALUE;
+  // All regions that have published or may publish, with the shortest round trip first.
   const regions = (): string[] =>
     [...new Set([...rib.regions.keys(), ...borders.regions])].sort((a, b) => distance(a) - distance(b));
   return {
@@ -39,6 +44,7 @@ export function featureContext({ daemon, routes, rib, files, reloads, borders, r
       rules: config.endpointRules,
       keepMs: config.silentKeepMs,
       regions,
+      // The map can rule a region out only once it is loaded and knows that region.
       mayHave: (region, app) =>
         !reloads.isLoaded || !rib.regions.has(region) || rib.fib.lookup(app).some((route) => route.region === region),
       onRegion: (listener) => router.links.onRegion(listener),

@@ -1,4 +1,9 @@
-/** Assembles a global agent: the map built from the tables, the router that uses it, and the checks on publications. */
+/**
+ * Assembles a router (a global agent) on top of the daemon, and shuts it down in order. It has three main components:
+ * - `Rib` builds the map, an in-memory table of which regions run each app (`fib`), from the replicated index.
+ * - `RouterDriver` resolves apps, by looking them up in the map and fetching their machines from those regions.
+ * - `PublisherAuth` checks that each publication to the index really comes from its region.
+ */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
 import { type Daemon } from "@patina/daemon";
@@ -89,7 +94,8 @@ export class GlobalTier {
     const watches: Watches = new Watches({ view: router.view, rules, isOff: isOff("watch") });
     this.#closing.add(() => watches.close());
     rib.follow((app) => router.source.onRoutes(app));
-    // In steps: a large map takes longer than the watchdog lets the main thread be blocked. An error ends the process.
+    // The map is loaded in steps, because loading a large map at once would block the main thread for longer than the
+    // watchdog allows. An error while loading makes the process exit.
     reloads.again().catch(() => undefined);
     files.onSwitched(() => reloads.again());
     const routes = new Hono();
@@ -128,7 +134,10 @@ async function openBorders(daemon: Daemon, { borders, gossip }: GlobalConfig): P
   });
 }
 
-/** Reports items that this router leaves out, so that they hold up no others. */
+/**
+ * Reports the invalid CA files, switches and index rows that this router is skipping so that the valid ones keep
+ * working.
+ */
 function watchLeftOut(
   daemon: Daemon,
   { rib, borders, files }: { readonly rib: Rib; readonly borders: Borders; readonly files: RibFiles },
@@ -142,7 +151,7 @@ function watchLeftOut(
   });
 }
 
-/** Reports silent regions, and tells the others where the routers are. */
+/** Reports unreachable regions in metrics, findings and logs, and tells regions where the routers are. */
 function watchRegions(
   daemon: Daemon,
   {
@@ -153,7 +162,7 @@ function watchRegions(
   }: { readonly rib: Rib; readonly borders: Borders; readonly metrics: RouterMetrics; readonly resolving: Resolving },
 ): void {
   const { router } = resolving;
-  // A region without authorities is given up: its row stays, but its silence causes no alert.
+  // A region whose CA has been removed is no longer expected. Its row stays, but its missing heartbeats raise no alert.
   const expected = (): RegionState[] => [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
   metrics.watchRegions(() => gradesOf(expected(), systemNow(), resolving.config));
   const lost = (): string[] =>
@@ -166,10 +175,13 @@ function watchRegions(
   rib.followRegions(planIntroductions);
 }
 
-/** A restore may take a region away for a moment. */
+/** The delay before `lost-region` is reported, because a restore can make a region unreachable for a moment. */
 const REPORT_LOSS_AFTER_SECONDS = 10;
 
-/** A region may announce itself although its API is out of reach. */
+/**
+ * Reports the regions that this router cannot query. Heartbeats would not show this, because a region can send them
+ * while its own API is unreachable.
+ */
 function watchLost(daemon: Daemon, lost: () => readonly string[]): void {
   const text = (): string | undefined => {
     const names = lost();

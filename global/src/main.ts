@@ -1,4 +1,8 @@
-/** The program of a global agent and router: `node global/bundle/main.js --config FILE.toml`. */
+/**
+ * The entry point of a router (a global agent): `node global/bundle/main.js --config FILE.toml`. It starts the daemon,
+ * which provides the database and replication, with the schema of the global index. `GlobalTier` then adds everything
+ * that is specific to a router.
+ */
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { INDEX_TABLES } from "@patina/placement";
 import { globalConfigSchema } from "./config.js";
@@ -10,7 +14,8 @@ await runProgram({
   start: async (configPath, onFatal) => {
     const loaded = loadConfig(configPath, process.env, globalConfigSchema);
     const { authorities = loaded.borders.authorities } = loaded.api;
-    const config = { ...loaded, api: { ...loaded.api, authorities } }; // Regions that may publish may also call.
+    // By default, the API trusts the CAs of all regions that may publish.
+    const config = { ...loaded, api: { ...loaded.api, authorities } };
     const schemaSql = readSchema(SCHEMA_FILES);
     const tier = { role: "global", schemaSql, derivedTables: INDEX_TABLES } as const;
     const { NOTIFY_SOCKET: notifySocket } = process.env;

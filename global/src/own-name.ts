@@ -1,11 +1,15 @@
-/** Records this router's name in the global tier, so that commands and the page can name it even while it is down. */
+/**
+ * Records this router's name (its `worker` setting) in a replicated table of the global tier. Commands and the
+ * dashboard can then show the name even while the router is down.
+ */
 import type { Daemon } from "@patina/daemon";
 import { WORKERS_TABLE_NAME } from "@patina/database";
 import { everySeconds, type Stop } from "@patina/system";
 
 /**
- * A replacement takes the name from its predecessor, which is then known by its node id. The name is written at most once after each start,
- * so two running routers with one name do not keep taking it from each other.
+ * Retries every second until the name is written. A replacement router takes the name from its predecessor, which is
+ * then shown by its node id. The name is written at most once per start, so that two running routers with the same name
+ * do not keep taking it from each other.
  */
 export function recordOwnName(daemon: Daemon): Stop {
   const { store, nodeId, config, log } = daemon;

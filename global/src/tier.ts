@@ -1,17 +1,23 @@
-/** The tables and limits of the global tier: an index of apps by region, and one heartbeat row per region. */
+/**
+ * Constants of the global tier. Its schema has two tables: the index of which regions run each app, and one heartbeat
+ * row per region. The limits apply when a region's publisher reads its index rows back in order to audit them.
+ */
 
-/** Loaded in this order, beside the compiled program. */
+/** The schema files, in loading order. They are located relative to the compiled program. */
 export const SCHEMA_FILES: readonly URL[] = ["010-placements.sql", "020-regions.sql"].map(
   (name) => new URL(`../schema/${name}`, import.meta.url),
 );
 
 export const INDEX = {
-  /** Rows per page of a region's index, small enough that resolutions do not wait. */
+  /** The most rows in a page of a region's full index. It is small enough not to delay lookups. */
   rowsPerPageMax: 2000,
-  /** A page of some parts ends after so many bytes, which a slow link carries in a second or two. */
+  /**
+   * When only some parts of the index are requested, a page ends at this size, which a slow network carries in a second
+   * or two.
+   */
   partBytesPerPage: 48_000,
-  /** It also ends, perhaps empty, after so many rows were looked at, so that its answer is in time. */
+  /** Such a page also ends after this many scanned rows, even if it is empty, so that the response arrives in time. */
   scannedPerPageMax: 100_000,
-  /** Rows that are looked at before other work gets its turn. */
+  /** How many rows are scanned before yielding to other work. */
   scannedPerStep: 1000,
 } as const;

@@ -1,4 +1,8 @@
-/** The configuration of a regional agent: that of every agent, and where its border publishes. */
+/**
+ * The schema of a regional agent's configuration file. It extends the settings that every agent has with the region's
+ * location, its routers, the rules for endpoints, and the sections of the optional features. The descriptions also
+ * appear in the manual's configuration reference.
+ */
 import { agentConfigSchema, endpointsConfigSchema, sectionsOf } from "@patina/daemon";
 import { defaultSummaryConfig } from "@patina/border";
 import { z } from "zod";

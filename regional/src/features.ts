@@ -1,4 +1,8 @@
-/** The features of a regional agent. No other file of this tier names them. */
+/**
+ * Lists the optional features that a regional agent includes, such as DNS and the dashboard. `config.ts` adds the
+ * settings of every feature exported here, and `main.ts` starts them. No other file of this tier refers to a feature by
+ * name.
+ */
 export { consul } from "@patina/features/consul";
 export { corrosion } from "@patina/features/corrosion";
 export { dns } from "@patina/features/dns";

@@ -1,4 +1,7 @@
-/** What the simulator needs to play the life cycle of hosts with a regional agent's own classes. */
+/**
+ * The entry point `@patina/regional/hosts`, which exists for the simulator. It exports the classes with which a
+ * regional agent tracks hosts as they join, fail and are removed, so that simulations run the production code.
+ */
 export type { HostAgent, Witness } from "./machines/host-agent.js";
 export { SCHEMA_FILES } from "./tier.js";
 export { WorkerParts } from "./workers/worker-parts.js";

@@ -1,4 +1,9 @@
-/** The program of a regional agent: `node regional/bundle/main.js --config FILE.toml`. */
+/**
+ * The entry point of a regional agent: `node regional/bundle/main.js --config FILE.toml`. It starts the daemon, which
+ * provides the database and replication, and adds the regional components: tracking of workers, app lookups, the routes
+ * and the optional features. Once the API is being served, it starts the discovery of routers and the publisher
+ * (`border`), which sends them the region's apps.
+ */
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { catalogOnDemand, type RegionalContext } from "@patina/features";
 import { everySeconds, type Stop } from "@patina/system";
@@ -98,6 +103,7 @@ function tierOf(config: ReturnType<typeof regionalConfigSchema.parse>, routers: 
   } as const;
 }
 
+/** What the features need in order to describe a fleet that consists of this region alone, without routers. */
 function standaloneRegion(daemon: Daemon, detail: Detail, routers: Routers) {
   return {
     isStandalone: () => routers.isStandalone,

@@ -1,4 +1,9 @@
-/** The routes of a regional agent, in addition to those of every agent. */
+/**
+ * Registers the HTTP routes that a regional agent serves in addition to those of every agent: app lookups and watches,
+ * the publisher's routes (`/v1/border`), workers and moves. It also returns the handlers that bypass the HTTP
+ * framework, which are the fast paths for common lookups (`direct`) and the WebSocket endpoints. The routes' paths and
+ * schemas are declared in the `API` table of `@patina/contract`.
+ */
 import { bodyOf, type DirectRoute, type ExtraHandlers, leaseOf, problemResponse, serve } from "@patina/api";
 import { AppError, appNameProblem } from "@patina/base";
 import { API, INSTANCES_PAGE, NDJSON } from "@patina/contract";
@@ -100,11 +105,12 @@ function addInstancesRoute(app: Hono, { daemon, detail, workers, worker: { waiti
     const waited = await waitedOf(c, waiting);
     const placement = detail.app(name);
     if (placement === undefined && (!daemon.hasSynced || staleMsOf(daemon) > 0)) {
-      // This agent may not know the app yet, but another one of the region does.
+      // The app cannot be called absent, because other agents of the region may have rows that this one lacks.
       throw new AppError("not-ready", `this agent has not caught up with region ${region} yet`);
     }
     if (placement === undefined) {
-      // The region is the authority on absence, so the router accepts this answer with its generation.
+      // The region has the final say on whether it has an app. The router needs the generation in order to accept this
+      // response.
       return problemResponse(new AppError("app-absent", `app ${name} is not in region ${region}`), {
         region,
         generation,
@@ -152,7 +158,10 @@ function limitOf(c: Context): number {
   throw new AppError("bad-request", `limit=${c.req.query("limit")} is not a number from 1 to ${INSTANCES_PAGE.max}`);
 }
 
-/** Empty without an awaited write; otherwise whether the write belongs to this region and has arrived. */
+/**
+ * Waits for the write that `wait=` names, if any. `waited` is true once the write has arrived, and false if it belongs
+ * to another region.
+ */
 async function waitedOf(c: Context, waiting: Waiting): Promise<{ waited?: boolean }> {
   const text = c.req.query("wait");
   if (text === undefined) return {};

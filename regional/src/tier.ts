@@ -1,6 +1,9 @@
-/** The tables of a region, and the view that defines which apps it publishes. */
+/**
+ * Constants of the regional tier. They name the files of a region's built-in schema and the SQL view that defines which
+ * apps the region publishes, and set the publisher's time limits.
+ */
 
-/** Loaded in this order, beside the compiled program. */
+/** The files of the built-in schema, in loading order. They are located relative to the compiled program. */
 export const SCHEMA_FILES: readonly URL[] = ["010-machines.sql", "020-app-placement.sql"].map(
   (name) => new URL(`../schema/${name}`, import.meta.url),
 );
@@ -8,7 +11,10 @@ export const SCHEMA_FILES: readonly URL[] = ["010-machines.sql", "020-app-placem
 const OWNER = "-- @owner worker\n";
 const LATER_COLUMNS = /,\n {2}(tags|meta) [^,\n]+/g;
 
-/** The schema of the first release, whose machines belong to no worker and have no tags. */
+/**
+ * Converts the built-in schema to that of the first release, in which rows have no owner, `tags` or `meta`. It is used
+ * unless `machine_owners` is set.
+ */
 export function asFirstReleased(schemaSql: string): string {
   return schemaSql.replace(OWNER, "").replaceAll(LATER_COLUMNS, "");
 }
@@ -16,11 +22,12 @@ export function asFirstReleased(schemaSql: string): string {
 /** The view has a row `app, class` for each app of the region. Users can define their own. */
 export const PLACEMENT_VIEW = "app_placement";
 
+/** The time limits of the publisher ("border"), which sends the region's apps to the routers. */
 export const BORDER = {
-  /** How long apps are examined at a time, so that a flood never blocks the thread. */
+  /** How long the publisher examines changed apps at a time, so that a flood of writes never blocks the thread. */
   lookMs: 2,
   /** The deadline of a request to a global agent. */
   answerMs: 2000,
-  /** A request with many bytes, or with a large answer, also gets the time that they take at this rate. */
+  /** The deadline of a large request or response is extended by the time that its bytes take at this rate. */
   slowestBytesPerSecond: 20_000,
 } as const;

@@ -1,4 +1,7 @@
-/** Serves `GET /v1/apps?limit=&after=&contains=` in the order of names, which is that of the map. */
+/**
+ * Serves `GET /v1/apps?limit=&after=&contains=` on a router, which lists the fleet's apps and their regions page by
+ * page. The apps come from the router's in-memory map (`Fib`), which is already sorted by name.
+ */
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, APPS_PAGE_MAX } from "@patina/contract";
@@ -6,7 +9,10 @@ import type { Fib } from "@patina/placement";
 import { Slices } from "@patina/system";
 import type { Context, Hono } from "hono";
 
-/** Names per step of about two milliseconds. A search may pass millions, and resolutions must not wait. */
+/**
+ * How many names a search scans before it yields, which takes about two milliseconds. A search may scan millions of
+ * names, and must not block lookups.
+ */
 const NAMES_PER_TURN = 5000;
 
 export function addAppList(app: Hono, fib: Fib): void {
@@ -25,7 +31,7 @@ export function addAppList(app: Hono, fib: Fib): void {
   });
 }
 
-/** The first `count` names after `after` that have `part`, which is in lower case. */
+/** Returns the first `count` names after `after` that contain `part`, ignoring case. `part` must be in lower case. */
 export async function firstAfter(fib: Fib, after: string, count: number, part = ""): Promise<readonly string[]> {
   const slices = new Slices();
   if (part === "") return fib.appsAfter(after, count);

@@ -1,4 +1,9 @@
-/** The routes through which a border reads its region's rows: their sums, some parts of them, or all of them. */
+/**
+ * The routes with which a region's publisher audits its rows in the global index, which lists the regions of each app.
+ * A region's apps are divided into "parts" by a hash of their names. The publisher fetches a checksum for each part,
+ * and then reads only the parts that differ from its own data; a third route lists all rows. A "withdrawn" row is the
+ * tombstone of an app that has left the region.
+ */
 import { serve } from "@patina/api";
 import { amongParts, AppError, INDEX_PARTS_MAX, isPartCount, partOf } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
@@ -17,7 +22,7 @@ export interface AuditParts {
 
 type IndexPage = GivenAnswer<typeof API.listPlacements>;
 
-/** A page of parts ends after a withdrawn row's app, or after a row's number in the table. */
+/** The cursor of a page of parts. Withdrawn rows are paged by app name, and live rows by SQLite rowid. */
 const CURSOR = /^(?:withdrawn:(?<app>.*)|row:(?<row>-?\d{1,18}))$/s;
 const BEFORE_ALL_ROWS = 1n - 10n ** 18n;
 
@@ -31,7 +36,10 @@ export function addAuditRoutes(app: Hono, { index, rib, reloads }: AuditParts): 
   serve(app, API.listPlacements, async (c) => placementsPage(c, index));
 }
 
-/** Removed rows are read first: an app that returns meanwhile is then among the other rows. */
+/**
+ * Reads one page of the wanted parts. Withdrawn rows come first, so that an app which is published again meanwhile
+ * still appears among the live rows.
+ */
 async function partsPage(c: Context, index: StoreRows): Promise<IndexPage> {
   const slices = new Slices();
   const region = c.req.query("region") ?? "";
@@ -40,11 +48,13 @@ async function partsPage(c: Context, index: StoreRows): Promise<IndexPage> {
   const { scannedPerStep, scannedPerPageMax, partBytesPerPage } = INDEX;
   const page = { withdrawn: [] as ReturnType<typeof withdrawnOf>[], rows: [] as ReturnType<typeof rowOf>[] };
   let [bytes, scanned] = [0, 0];
+  // Counts one scanned row, and its bytes if it is sent. Returns true if the page must end here.
   const isFull = (sent?: object): boolean => {
     if (sent !== undefined) bytes += Buffer.byteLength(JSON.stringify(sent));
     return bytes >= partBytesPerPage || ++scanned >= scannedPerPageMax;
   };
-  for (const some of row === undefined ? index.withdrawn(region, scannedPerStep, app) : []) {
+  const withdrawnBatches = row === undefined ? index.withdrawn(region, scannedPerStep, app) : [];
+  for (const some of withdrawnBatches) {
     for (const each of some) {
       const sent = isWanted(each.app) ? withdrawnOf(each) : undefined;
       if (sent !== undefined) page.withdrawn.push(sent);
@@ -74,7 +84,10 @@ async function placementsPage(c: Context, index: StoreRows): Promise<IndexPage> 
   return { rows, withdrawn, next };
 }
 
-/** In steps, because there may be a day's worth of rows, and resolutions must not wait. */
+/**
+ * Reads all withdrawn rows. It yields between batches, because there may be a day's worth of them, and lookups must not
+ * be blocked.
+ */
 async function allWithdrawn(index: StoreRows, region: string): Promise<IndexPage["withdrawn"]> {
   const slices = new Slices();
   const withdrawn = [];

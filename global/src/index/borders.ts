@@ -1,4 +1,8 @@
-/** Identifies the region of a request by its signing certificate and the regions' authorities. */
+/**
+ * Authenticates the requests with which regions publish to the global index. A region's publisher ("border" in the
+ * settings) signs each request with its certificate. The router verifies the signature against the region's CA, which
+ * it reads from the directory `borders.authorities` and reloads whenever that changes.
+ */
 import type { X509Certificate } from "node:crypto";
 import { AppError, messageOf } from "@patina/base";
 import { systemNow } from "@patina/system";
@@ -7,17 +11,20 @@ import type { Logger } from "@patina/telemetry";
 import type { Context } from "hono";
 import { DirectoryWatch } from "./directory-watch.js";
 
-/** A file behind a symbolic link changes unnoticed, so the files are also read this long after a border's request. */
+/**
+ * The directory watch misses changes behind a symbolic link, so the CA files are also reloaded this long after a
+ * publisher's request.
+ */
 const LOOK_AFTER_REQUEST_MS = 2000;
-/** Problems that are shown at once. */
+/** The most problems that the finding lists. */
 const LISTED_MAX = 5;
 
 export interface BordersOptions {
-  /** The directory with the regions' authorities. */
+  /** The directory with the regions' CA certificates. */
   readonly authorities: string | undefined;
   /** The names in `borders.existing_regions`. In plaintext mode, nothing else tells the router to wait for them. */
   readonly existing?: readonly string[];
-  /** Members use plaintext here, so borders need no certificates either. */
+  /** True if the routers run in plaintext mode, where publishers need no certificates either. */
   readonly isInsecure: boolean;
   readonly isRevoked: (id: string) => boolean;
   readonly log: Logger;
@@ -26,7 +33,7 @@ export interface BordersOptions {
 /** The region whose certificate signed the request. */
 export interface Holder {
   readonly region: string;
-  /** When the request was signed, in Unix ms by the border's clock. */
+  /** When the request was signed, in Unix milliseconds by the publisher's clock. */
   readonly sentMs: number;
 }
 
@@ -42,7 +49,10 @@ export class Borders {
     this.#options = options;
   }
 
-  /** Throws `config-invalid` when the directory is unusable. A bad file in it must not keep a router from starting. */
+  /**
+   * Loads the CAs. Throws `config-invalid` if the directory is unusable. A single bad file is only reported, because it
+   * must not keep a router from starting.
+   */
   static async open(options: BordersOptions): Promise<Borders> {
     const borders = new Borders(options);
     const dir = options.authorities;
@@ -65,7 +75,7 @@ export class Borders {
     return this.#isOpen ? (this.#options.existing ?? []) : [...this.#authorities.keys()];
   }
 
-  /** What is wrong with the authorities, in words; undefined if nothing is. */
+  /** The text of the finding `unusable-authorities`, or undefined if all CA files are valid. */
   get fault(): string | undefined {
     if (this.#problems.size === 0) return undefined;
     const listed = [...this.#problems.values()].slice(0, LISTED_MAX).join("; ");
@@ -73,12 +83,12 @@ export class Borders {
     return `regions cannot publish, now or after the next start, because their authorities cannot be read: ${listed}${more}`;
   }
 
-  /** Calls the one listener whenever the regions that may publish may have changed. */
+  /** Sets the single listener, which is called after each reload because `regions` may have changed. */
   onRead(listener: () => void): void {
     this.#onRead = listener;
   }
 
-  /** True for every region in plaintext mode. */
+  /** Whether the router has the region's CA. In plaintext mode, every region may publish. */
   mayPublish(region: string): boolean {
     return this.#authorities.has(region) || this.#isOpen;
   }
@@ -88,7 +98,9 @@ export class Borders {
     return this.#isOpen ? undefined : this.#verify(c, new Uint8Array(await c.req.arrayBuffer()));
   }
 
-  /** Like `holderOf`, but it leaves the body unread. */
+  /**
+   * Like `authenticate`, but without reading or verifying the body, so that an unknown sender can be rejected early.
+   */
   async claimantOf(c: Context): Promise<Holder | undefined> {
     return this.#isOpen ? undefined : this.#verify(c, undefined);
   }
@@ -117,7 +129,7 @@ export class Borders {
     return this.#options.authorities === undefined && this.#options.isInsecure;
   }
 
-  /** An unreadable file leaves the loaded authorities in place. */
+  /** Reloads the CAs. If a file is unreadable, the CAs that were loaded from it earlier stay in use. */
   async #look(dir: string): Promise<void> {
     try {
       this.#take(await readAuthorities(dir, this.#authorities));
@@ -133,7 +145,10 @@ export class Borders {
     }
   }
 
-  /** Reports a problem once. A region without loaded authorities cannot publish until its file is corrected. */
+  /**
+   * Switches to the newly read CAs, and logs each new problem once. A region with no loaded CA cannot publish until its
+   * file is corrected.
+   */
   #take({ authorities, problems }: ReadAuthorities): void {
     const { log } = this.#options;
     for (const [region, problem] of problems) {

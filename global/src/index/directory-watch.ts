@@ -1,9 +1,15 @@
-/** Tells when files in a directory may have changed, without waking the process otherwise. */
+/**
+ * Calls a reload function when the files in a directory may have changed. A router uses it for the regions' CA
+ * certificates and for `switches.json`. It relies on the kernel's notifications, so it does not wake an idle process,
+ * and polls only while the directory cannot be watched.
+ */
 import { type FSWatcher, watch } from "node:fs";
 
-/** An editor changes a file in several steps, which become one look. */
+/** An editor saves a file in several steps, so events within this time cause only one reload. */
 const GATHER_MS = 50;
-/** The pause between looks while the directory cannot be watched: it is missing, or the kernel has no watches left. */
+/**
+ * The polling interval while the directory cannot be watched, because it is missing or the kernel has no watches left.
+ */
 const UNWATCHED_EVERY_MS = 1000;
 
 export class DirectoryWatch {
@@ -13,10 +19,14 @@ export class DirectoryWatch {
   #watcher: FSWatcher | undefined;
   #timer: NodeJS.Timeout | undefined;
   #looking = Promise.resolve();
+  /** True if the pending timer has the short delay, so that further events need not replace it. */
   #isSoon = false;
   #isClosed = false;
 
-  /** Create it before the first reading, so that no change is missed. Looks never overlap. `only`: the one file that counts. */
+  /**
+   * Create the watch before first reading the files, so that no change is missed. Reloads never overlap. With `only`,
+   * other file names are ignored.
+   */
   constructor(dir: string, look: () => Promise<void> | void, only?: string) {
     this.#dir = dir;
     this.#look = look;
@@ -24,7 +34,10 @@ export class DirectoryWatch {
     this.#watch();
   }
 
-  /** For changes that the kernel does not report here, such as those behind a symbolic link. */
+  /**
+   * Schedules a reload. Callers use this for changes that the kernel does not report, such as those behind a symbolic
+   * link.
+   */
   lookWithin(delayMs: number): void {
     if (this.#isClosed) return;
     if (delayMs <= GATHER_MS && !this.#isSoon) this.#stopTimer();
@@ -47,7 +60,7 @@ export class DirectoryWatch {
     [this.#timer, this.#isSoon] = [undefined, false];
   }
 
-  /** Starts anew for each look, since another directory may have taken the place of the watched one. */
+  /** Restarts the watch. This is done for each reload, because the directory itself may have been replaced. */
   #watch(): void {
     this.#watcher?.close();
     try {
@@ -55,7 +68,7 @@ export class DirectoryWatch {
         if (this.#only === undefined || name === null || name === this.#only) this.lookWithin(GATHER_MS);
       }).on("error", () => this.lookWithin(UNWATCHED_EVERY_MS));
     } catch {
-      this.lookWithin(UNWATCHED_EVERY_MS); // The look reports a directory that is missing.
+      this.lookWithin(UNWATCHED_EVERY_MS); // If the directory is missing, the reload will report that.
     }
   }
 }

@@ -1,6 +1,8 @@
 /**
- * The routes through which regions write the index. Each request is checked first: its signature, the region of its rows, their
- * number, and their stamps. A refused request changes nothing and is counted by its code.
+ * The routes with which regions write to the global index. A region's publisher sends a row for each app that appears,
+ * disappears or changes its class, and a regular heartbeat. The router first checks each request's signature, and the
+ * region, number and timestamps of its rows. A rejected request changes nothing, and is counted in the metrics under
+ * its error code.
  */
 import { bodyOf, serve } from "@patina/api";
 import { APP_CHARS_MAX, AppError, appNameProblem, asAppError, type RowWrite, usableApi } from "@patina/base";
@@ -23,7 +25,10 @@ import { z } from "zod";
 import type { Borders } from "./borders.js";
 import { StoreRows } from "./store-rows.js";
 
-/** Each row is judged on its own, so that one bad name holds up no other app. */
+/**
+ * One published row; a null class withdraws the app. Rows are validated individually, so that one invalid name does not
+ * block other apps.
+ */
 const placement = z.strictObject({
   app: z.string().refine((name) => appNameProblem(name) === undefined, {
     error: ({ input }) => appNameProblem(String(input)) ?? "",
@@ -39,7 +44,11 @@ export interface IndexParts {
   readonly metrics: RouterMetrics;
 }
 
-/** Refuses a stranger's publication before its body is read, in every mode of the API. Each region has its own share of the budgets. */
+/**
+ * Returns a check that rejects an unauthenticated publication before its body is read, in every access mode of the API.
+ * The check resolves to the name under which the request counts against the API's limits, so that each region has its
+ * own share.
+ */
 export function publicationCheck({
   borders,
   metrics,
@@ -59,7 +68,7 @@ async function counted<T>(metrics: RouterMetrics, work: () => Promise<T>): Promi
 export function addIndexRoutes(app: Hono, parts: IndexParts): void {
   const { daemon, metrics } = parts;
   const door = new Admission();
-  /** Index rows changed by borders through this agent since its start, for transitions and repairs. */
+  /** How many index rows publishers have changed through this router since it started, including repairs. */
   let rowsWritten = 0;
   serve(app, API.getIndex, () => ({ rows_written: rowsWritten }));
 
@@ -111,10 +120,10 @@ const HINTS: Partial<Record<Refusal["code"], string>> = {
     "Restart the agents of the old generation: they begin from the new one's checkpoint. If the region started over without its checkpoints, run `patina region readmit --region REGION`.",
 };
 
-/** Throws the refusal. */
+/** Throws if the admission rules reject the publication. `sender` is the region that signed it. */
 function judge({ daemon, rib }: IndexParts, door: Admission, holder: string | undefined, what: Publication): void {
   const { region, sentMs } = what;
-  // Only a heartbeat is compared with the previous one, since rows have their own stamps.
+  // Only a heartbeat has to be newer than the previous one. App rows are ordered by their own timestamps.
   const [row] = sentMs === undefined ? [] : new StoreRows(daemon.store).regions(region);
   const heartbeat = row && lastHeartbeat(row);
   const known = { generation: rib.regions.get(region)?.generation ?? 0, rows: rib.fib.appsIn(region), heartbeat };

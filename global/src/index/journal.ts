@@ -1,8 +1,10 @@
 /**
- * Records on disk which rows are being processed. If one of them ends the process, the next start knows which, and skips it.
+ * Protects a router from crashing again and again on the same index row. Before the router applies rows to its
+ * in-memory map, it writes their names to this file, and afterwards it empties the file. If a row crashes the process,
+ * the next start finds the name, and skips that row.
  *
- * Plain writes without fsync suffice, because the kernel keeps them when only the process ends. While the disk takes no writes, rows
- * are processed without a record.
+ * No fsync is needed, because the kernel keeps written data when only the process dies. While the disk is unwritable,
+ * rows are applied without a record.
  */
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
 import { messageOf } from "@patina/base";
@@ -20,7 +22,10 @@ export class Journal implements TakingJournal {
     this.#attempt(ftruncateSync);
   }
 
-  /** Runs `take` with the rows' names recorded. If it throws, the process is about to end, and the names stay. */
+  /**
+   * Runs `take` with the rows' names on record. If it throws, the process is about to exit, so the names are
+   * deliberately left in the file.
+   */
   during(rows: readonly string[], take: () => void): void {
     this.#attempt((file) => writeSync(file, `${JSON.stringify(rows)}\n`));
     take();
@@ -35,7 +40,7 @@ export class Journal implements TakingJournal {
     try {
       work((this.#file ??= openSync(this.#path, "a+")));
     } catch {
-      // The agent's finding names the disk.
+      // The agent already reports an unwritable disk as a finding.
     }
   }
 }

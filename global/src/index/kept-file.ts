@@ -1,4 +1,7 @@
-/** A small JSON file that is always replaced as a whole, so a reader never sees half of it. */
+/**
+ * Reads and writes a small JSON file that is validated against a schema. A router keeps its switches and its
+ * quarantined index rows in such files. The file is always replaced atomically, so a reader never sees half of it.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
 import { writeDurably } from "@patina/system";
@@ -15,12 +18,13 @@ export class KeptFile<T> {
   }
 
   /**
-   * `absent` for a missing file; undefined if it has not changed since it was last read or written. Throws `config-invalid`.
+   * Returns the file's value, or undefined if it has not changed since it was last read or written. Returns `absent` if
+   * the file is missing. Throws `config-invalid`.
    */
   readIfChanged(absent: T): T | undefined {
     const text = existsSync(this.path) ? readFileSync(this.path, "utf8") : undefined;
     const isSame = text === this.#text;
-    this.#text = text; // Also for a missing file, so that it counts as changed when it returns.
+    this.#text = text; // Record a missing file too, so that it counts as changed when it reappears.
     if (text === undefined) return absent;
     if (isSame) return undefined;
     try {

@@ -1,4 +1,8 @@
-/** Rows that are kept out of the map, and this router's switches. */
+/**
+ * The routes with which an operator manages one router's map, its in-memory table of which regions run each app. Two
+ * routes list and retry the quarantine, which holds the invalid index rows that are kept out of the map. The other two
+ * read and set the "switches", with which an operator can turn off parts of the index or features at this router.
+ */
 import { bodyOf, type EventsPort, leaseOf, serve } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
 import type { Rib } from "@patina/placement";

@@ -1,6 +1,8 @@
 /**
- * Rebuilds the map from the tables in steps, while the process serves other requests. A reload that is requested during another
- * one starts that again.
+ * Rebuilds a router's map, its in-memory table of which regions run each app, from the index in the database. This
+ * happens at startup, and when an operator changes the router's switches or retries quarantined rows. The work is done
+ * in short steps, so that the router keeps serving requests. If a reload is requested while one is running, that reload
+ * starts over.
  */
 import { AppError } from "@patina/base";
 import type { Rib } from "@patina/placement";
@@ -22,7 +24,7 @@ export class Reloads {
     return this.#isLoaded;
   }
 
-  /** Throws `not-ready` until then. */
+  /** Throws `not-ready` until the first load has finished. */
   assertLoaded(): void {
     if (this.#isLoaded) return;
     throw new AppError("not-ready", "this router is still loading its map", {
@@ -30,7 +32,7 @@ export class Reloads {
     });
   }
 
-  /** Resolves when every row has been read after this call. An error ends the process. */
+  /** Requests a reload, and resolves once every row has been read after this call. An error makes the process exit. */
   again(): Promise<void> {
     this.#asked++;
     this.#running ??= this.#orEnd(this.#run());
@@ -39,7 +41,8 @@ export class Reloads {
 
   async #orEnd(run: Promise<void>): Promise<void> {
     return run.catch((thrown: unknown) => {
-      // Reads these first, since the journal must keep the name of the row that ended the last process.
+      // Raise an uncaught exception before any other row is applied, so that the crash journal still names the row that
+      // failed.
       queueMicrotask(() => {
         throw thrown;
       });
@@ -47,7 +50,7 @@ export class Reloads {
     });
   }
 
-  /** Call this before the tables close. */
+  /** Stops any running reload. Call it before the database is closed. */
   close(): void {
     this.#isClosed = true;
   }

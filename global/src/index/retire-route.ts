@@ -1,4 +1,8 @@
-/** `DELETE /v1/regions/:region` removes a retired region from the index. Until then, routers cannot tell it from a region that is down. */
+/**
+ * Serves `DELETE /v1/regions/:region`, which removes a retired region's apps and heartbeat from the global index. Until
+ * an operator does this, routers cannot tell a retired region from one that is down. The request is rejected while the
+ * region could still publish, since its rows would come back.
+ */
 import { leaseOf, serve } from "@patina/api";
 import { AppError, type RowWrite, type SqlValue } from "@patina/base";
 import { API, PUBLISHED_ROWS_MAX } from "@patina/contract";
@@ -14,7 +18,7 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
     const index = new StoreRows(daemon.store);
     const [heartbeat] = index.regions(region);
     if (heartbeat === undefined) throw new AppError("region-unknown", `there is no region ${region}`);
-    // Plaintext fleets have no authorities, so only silence shows there that a region has stopped.
+    // A plaintext fleet has no CA to remove, so there only missing heartbeats show that a region has stopped.
     const isHeard = gradeOf(rib.regions.get(region), systemNow(), defaultRouterConfig).grade === "fresh";
     if (borders.regions.includes(region) || (borders.mayPublish(region) && isHeard)) {
       throw new AppError("bad-request", `region ${region} may still publish`, {
@@ -42,7 +46,10 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
   });
 }
 
-/** Rows of the index are ordered by their region's clock, so a removal needs the next stamp of that clock. */
+/**
+ * Builds the deletion of an index row. Index rows carry timestamps from their region's clock, so the deletion takes the
+ * row's own timestamp plus one in order to win.
+ */
 function removal(
   table: string,
   values: RowWrite["values"],

@@ -1,4 +1,11 @@
-/** Files of the map in the data directory: quarantined rows, rows being processed, and switches. */
+/**
+ * Manages the three files in a router's data directory that control its map (`Rib`), the in-memory table of which
+ * regions run each app:
+ * - `map-quarantine.json` lists the invalid index rows that are kept out of the map, each with its last valid state. It
+ *   also lists "suspects", the rows that appear to have crashed the process.
+ * - `map-journal.json` names the rows that are being applied right now, so that a crash can be traced to them.
+ * - `switches.json` says what an operator has turned off at this router. It is reloaded when it changes.
+ */
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
@@ -34,7 +41,7 @@ const quarantinedRow = z.object({
   sinceMs: z.number(),
   lastGood: z.union([route, regionState]).optional(),
 });
-/** Each entry is checked on its own. */
+/** The entries are validated individually later, so that one bad entry does not invalidate the whole file. */
 const quarantineFile = z.object({ rows: z.array(z.unknown()), suspects: z.array(z.unknown()) });
 interface QuarantineFile {
   readonly rows: readonly unknown[];
@@ -44,7 +51,7 @@ interface QuarantineFile {
 const SWITCHES_FILE = "switches.json";
 /** How soon a changed quarantine is saved. */
 const SAVE_AFTER_MS = 100;
-/** The pause after the disk has refused it. */
+/** The delay before a failed save is retried. */
 const SAVE_AGAIN_AFTER_MS = 30_000;
 
 export class RibFiles {
@@ -52,7 +59,9 @@ export class RibFiles {
   readonly quarantine: Quarantine;
   readonly #log: Logger;
   readonly #quarantineFile: KeptFile<QuarantineFile>;
-  /** Writes the same file while the router serves, so that no answer waits for the disk. */
+  /**
+   * Writes the quarantine file in the background while the router is serving, so that no response waits for the disk.
+   */
   readonly #quarantineWriter: BackgroundFile;
   readonly #switchesFile: KeptFile<Switches>;
   readonly #onSwitched = new Set<() => Promise<void>>();
@@ -80,7 +89,7 @@ export class RibFiles {
     return this.#switches;
   }
 
-  /** Why the file of switches cannot be read; undefined if it can. */
+  /** Why the switches file cannot be read, or undefined if it can. */
   get complaint(): string | undefined {
     return this.#complaint;
   }
@@ -89,13 +98,13 @@ export class RibFiles {
     this.#onSwitched.add(listener);
   }
 
-  /** Resolves when the listeners have applied them. */
+  /** Saves new switches, and resolves when the listeners have applied them. */
   async switch(switches: Switches): Promise<void> {
     this.#switchesFile.write(switches);
     await this.#adopt(switches);
   }
 
-  /** Saved with a short delay, since rows often arrive in bursts. */
+  /** Saves the quarantine after a short delay, because invalid rows often arrive in bursts. */
   saveQuarantine(): void {
     this.#saving ??= setTimeout(() => this.#saveNow(), SAVE_AFTER_MS);
   }
@@ -115,8 +124,8 @@ export class RibFiles {
   }
 
   /**
-   * If the previous process ended while processing the rows of one app, they go into quarantine. If it processed several apps,
-   * the cause is not known yet.
+   * Loads the quarantine. If the previous process crashed while applying the rows of a single app, those rows become
+   * suspects. If it was applying several apps, the culprit is not known yet.
    */
   #readQuarantine(): Quarantine {
     const { rows, suspects } = this.#savedQuarantine();
@@ -132,7 +141,7 @@ export class RibFiles {
     return quarantine;
   }
 
-  /** The valid entries of the file. The others are lost, and with them the last valid states of their rows. */
+  /** Reads the file's valid entries. Invalid entries are dropped, which loses the last valid state of their rows. */
   #savedQuarantine(): { readonly rows: readonly QuarantinedRow[]; readonly suspects: readonly string[] } {
     const nothing = { rows: [], suspects: [] };
     let saved: QuarantineFile;
@@ -151,7 +160,7 @@ export class RibFiles {
     return { rows, suspects: saved.suspects.filter((state) => typeof state === "string") };
   }
 
-  /** Blocks, since the process may soon end again. */
+  /** Saves synchronously, because the process may be about to crash again. */
   #saveBeforeServing(file: QuarantineFile): void {
     try {
       this.#quarantineFile.write(file);
@@ -167,7 +176,8 @@ export class RibFiles {
 
   #look(): void {
     const read = this.#readSwitches();
-    // Not awaited: an error comes from processing a row, and must end the process.
+    // The promise is deliberately left unhandled: an error here comes from applying a row, and must make the process
+    // exit.
     if (read !== undefined) void this.#adopt(read);
   }
 

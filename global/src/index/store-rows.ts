@@ -1,21 +1,32 @@
-/** Reads the index rows for the map from this agent's database. */
+/**
+ * Reads the global index from a router's database. The index has one "placement" row for each app in each region, and
+ * one heartbeat row per region. The router builds its in-memory map from these rows, and publishers read them to audit
+ * their regions. There can be millions of rows, so they are read in pages. Values are returned unvalidated, so that the
+ * map can quarantine a damaged row.
+ */
 import { must, type SqlValue } from "@patina/base";
 import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/placement";
 import { decodeKey, encodeKey, type SqliteStore } from "@patina/database";
 import { Slices } from "@patina/system";
 
-/** Selects one region. The region is the last part of the key, and there may be many rows of others. */
+/**
+ * Selects one region's tombstones by the end of their encoded key, which is the region. Filtering in SQL avoids
+ * decoding the many rows of other regions.
+ */
 const WITHDRAWN = `SELECT key, epoch, hlc FROM _patina_tombstones
   WHERE tbl = 'placements' AND key > ? AND substr(key, ?) = ? ORDER BY key LIMIT ?`;
 
-/** A removed row, whose stamp still outranks older ones. */
+/** The tombstone of an app that has left a region. Its timestamp still wins against older writes. */
 export interface WithdrawnRow {
   readonly app: string;
   readonly epoch: SqlValue;
   readonly hlc: SqlValue;
 }
 
-/** In a placement, `epoch` is the region's generation, and `hlc` its high-water mark. */
+/**
+ * The columns of a row's timestamp. In a placement, `epoch` is the region's generation, and `hlc` is the latest
+ * timestamp of the app's rows in that region.
+ */
 const CLOCK = `_patina_epoch, _patina_hlc, (SELECT origin FROM _patina_origins WHERE idx = _patina_origin)`;
 const PLACEMENTS = `SELECT app, region, class, ${CLOCK} FROM _patina_rows_placements`;
 const REGIONS = `SELECT region, generation, heartbeat_ms, apis, location, apps, ${CLOCK} FROM _patina_rows_regions`;
@@ -24,8 +35,10 @@ const SEPARATOR = "\x1f";
 const FIELDS = 6;
 const WHOLE = /^\d+$/;
 /**
- * Rows as one text, since handing each value to JavaScript takes twice as long as finding its row. They come in the order of the key,
- * whose index gives the range. The count leaves out rows with a blob for a name, or text for a number: both sort after the given bounds.
+ * Returns many rows as one string, because passing each value to JavaScript takes twice as long as finding its row. The
+ * rows come in key order, since the key's index is used for the range. The count omits damaged rows that have a blob as
+ * a name or text as a number, which sort after the given bounds. It then does not match the string, and the caller
+ * notices.
  */
 const AS_TEXT = `SELECT count(*) FILTER (WHERE region < x'' AND _patina_epoch < 1e19 AND _patina_hlc < 1e19),
   group_concat(concat_ws('${SEPARATOR}', app, region, class, _patina_epoch, _patina_hlc, _patina_origin), '${SEPARATOR}')
@@ -34,15 +47,16 @@ const ORIGIN = "SELECT origin FROM _patina_origins WHERE idx = ?";
 
 const NAMES = "SELECT rowid, app FROM _patina_rows_placements WHERE region = ? AND rowid > ? ORDER BY rowid LIMIT ?";
 
-/** Rows of all regions that one step passes in search of one region's rows. */
+/** How many rows of all regions one step scans in search of one region's rows. */
 const PASSED_PER_STEP = 5000;
 
+/** One end of a range of app names, as an SQL condition. */
 interface Bound {
   readonly sql: string;
   readonly params: readonly SqlValue[];
 }
 
-/** Cached region names. Dozens are normal; further ones are not cached. */
+/** The most region names that are cached. A fleet normally has a few dozen at most. */
 const NAMES_MAX = 1000;
 
 export class StoreRows implements RibRows {
@@ -69,7 +83,10 @@ export class StoreRows implements RibRows {
     return { rows: quick ?? this.#store.read(page, params).map(this.#placementOf), next };
   }
 
-  /** Undefined if a row is so damaged that the text would not give it back. */
+  /**
+   * Reads a range with the fast query `AS_TEXT`. Returns undefined if a damaged row cannot be recovered from the
+   * string.
+   */
   #inOneText(range: string, params: readonly SqlValue[]): StoredPlacement[] | undefined {
     const [[count, text] = []] = this.#store.read(`${AS_TEXT} WHERE ${range}`, params);
     const fields = String(text).split(SEPARATOR);
@@ -93,8 +110,8 @@ export class StoreRows implements RibRows {
   }
 
   /**
-   * A region's rows of the next apps after `after`, ordered by app; from the start without it. No index has that order, so it goes
-   * through the rows of all regions, in steps.
+   * Reads a region's rows in order of app name, starting after the app `after`, or at the beginning. No SQL index has
+   * this order, so it scans the rows of all regions, and yields between steps.
    */
   async placementsOf(region: string, after: string | undefined, rowsMax: number): Promise<StoredPlacement[]> {
     const slices = new Slices();
@@ -112,19 +129,19 @@ export class StoreRows implements RibRows {
     return rows;
   }
 
-  /** The numbers and apps of a region's next rows, in the order of the table. */
+  /** The rowids and app names of a region's next rows, in rowid order. */
   namesOf(region: string, after: bigint, rowsMax: number): (readonly [number: bigint, app: string])[] {
     return this.#store
       .read(NAMES, [region, after, BigInt(rowsMax)])
       .map(([number, app]) => [number as bigint, String(app)]);
   }
 
-  /** The row with a number that `namesOf` has just returned. */
+  /** Reads the row with a rowid that `namesOf` has just returned. */
   placementAt(number: bigint): StoredPlacement {
     return this.#placementOf(must(this.#store.read(`${PLACEMENTS} WHERE rowid = ?`, [number])[0], "a row"));
   }
 
-  /** The region's removed rows that are not yet forgotten, in pages. */
+  /** Yields the region's tombstones that have not been purged yet, in pages. */
   *withdrawn(region: string, rowsMax: number, afterApp?: string): Generator<readonly WithdrawnRow[], void, undefined> {
     const end = encodeKey([region]);
     let after: SqlValue = afterApp === undefined ? new Uint8Array() : encodeKey([afterApp, region]);
@@ -148,7 +165,7 @@ export class StoreRows implements RibRows {
     return rows.map(regionOf);
   }
 
-  /** The app of the last of the next `rowsMax` rows; undefined if there is none. */
+  /** Finds where a page ends: the app of the last of the next `rowsMax` rows. Undefined if no rows remain. */
   #endOf(from: Bound, rowsMax: number): PageEnd | undefined {
     const apps = `FROM _patina_rows_placements WHERE ${from.sql}`;
     const last = `coalesce((SELECT app ${apps} ORDER BY app LIMIT 1 OFFSET ${rowsMax - 1}), (SELECT max(app) ${apps}))`;
@@ -169,7 +186,10 @@ export class StoreRows implements RibRows {
   }
 }
 
-/** Compares bytes, because decoding changes a name that is invalid UTF-8, and paging would never get past it. */
+/**
+ * The name is passed as raw bytes. Decoding would alter a name that is invalid UTF-8, and paging would then never get
+ * past it.
+ */
 function bound(comparison: ">" | "<=", { name, isText }: PageEnd): Bound {
   return { sql: `app ${comparison} ${isText ? "CAST(? AS TEXT)" : "?"}`, params: [name] };
 }

@@ -1,19 +1,24 @@
-/** A placement as JSON text, split at the regions' ages, which are the only part that changes while the placement is valid. */
+/**
+ * A template for a cached `/placement` response. While an app is unchanged, only the `ageMs` of each region differs
+ * from one response to the next. The JSON text is therefore split at those values once, and each request just joins the
+ * pieces with the current ages, instead of serialising all machines again.
+ */
 import { assert } from "@patina/base";
 import type { Placement } from "@patina/placement";
 
 export class AgedText {
   readonly #pieces: readonly string[];
-  /** Bytes in UTF-8, without the ages. */
+  /** The text's size in UTF-8, without the ages. */
   readonly bytes: number;
 
   constructor(placement: Placement) {
     const { app, result, complete, regions } = placement;
     const text = JSON.stringify(placement);
     const pieces: string[] = [];
+    // The offsets rely on the order of the JSON keys, which the assertion below checks.
     let head = `${opening({ app, result, complete })},"regions":[`;
     let from = 0; // The start of the next piece.
-    let at = 0; // The index of the next region.
+    let at = 0; // The offset of the next region in the text.
     for (const placed of regions) {
       at += head.length;
       const ageAt = at + `${opening({ region: placed.region, class: placed.class })},"ageMs":`.length;

@@ -1,6 +1,8 @@
 /**
- * Shows what every tier knows about one app: the index rows with stamps and writers, the map, rows in quarantine, the age of
- * each region's data, and each region's own answer now.
+ * Builds a router's response for `patina apps explain`, which shows what every tier knows about one app. It includes
+ * the app's index rows with their timestamps and writers, its entries in the router's in-memory map, and any
+ * quarantined rows. It also gives the age of each region's last heartbeat, and asks each region for its own current
+ * view. By comparing these, an operator can see where a change is stuck.
  */
 import { hlcToMs, messageOf } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
@@ -11,7 +13,7 @@ import { regionRequests } from "../regions/region-requests.js";
 import type { Resolving } from "./resolving.js";
 import { toDocument } from "../index/map-routes.js";
 
-/** Regions to ask. A fleet has fewer. */
+/** A safety limit on the number of regions that are asked. Real fleets have fewer. */
 const REGIONS_MAX = 256;
 const ROWS = `SELECT region, class, _patina_epoch, _patina_hlc, _patina_version,
   (SELECT origin FROM _patina_origins WHERE idx = _patina_origin) FROM _patina_rows_placements WHERE app = ? ORDER BY region`;

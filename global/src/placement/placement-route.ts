@@ -1,7 +1,8 @@
 /**
- * Serves `GET /v1/apps/:app/placement`. A complete answer leaves its text behind, and later requests for that URL are answered in front of
- * the framework. With `max_age` they get the text with new ages, until the app changes. Without it the regions are asked each time, and the
- * text is made anew only if their answers differ.
+ * Serves `GET /v1/apps/:app/placement` on a router, which returns an app's regions and machines. The JSON text of a
+ * complete response is cached by URL, and later requests for that URL take a fast path (the "direct route") that
+ * bypasses the HTTP framework. A request with `max_age` gets the cached text with updated ages, until the app changes.
+ * Without `max_age`, the regions are asked every time, and the text is rebuilt only if their responses differ.
  */
 import { type DirectAnswer, type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
@@ -15,18 +16,18 @@ import { LRUCache } from "lru-cache";
 import { AgedText } from "./aged-text.js";
 import type { Resolving } from "./resolving.js";
 
-/** Prepared texts. Those that were used longest ago are dropped, and prepared again. */
+/** The size of the cache. The least recently used responses are evicted first. */
 const PREPARED_BYTES_MAX = 64 << 20;
-/** A text that is compared also keeps the objects that it was made of, which take about twice its size. */
+/** A `RevalidatedEntry` also holds the objects from which its text was made, which take about twice the text's size. */
 const COMPARED_BYTES_PER_BYTE = 3;
 
-/** Given again without a question to the regions. */
+/** A cached response that is served without asking the regions. */
 interface Aged {
   readonly agesAt: Recalled["agesAt"];
   readonly text: AgedText;
 }
 
-/** Given again if the regions say the same. */
+/** A cached response that is served only after the regions have confirmed that nothing has changed. */
 interface Compared {
   readonly options: ResolveOptions;
   readonly placement: Placement;
@@ -35,7 +36,10 @@ interface Compared {
 
 type Send = (answer: DirectAnswer) => void;
 
-/** Returns the direct route. When that route asks the regions, it reports the time of its answer to `onAnswered`. */
+/**
+ * Adds the normal route, and returns the direct route. When the direct route asks the regions, it reports the request's
+ * duration to `onAnswered`.
+ */
 export function addPlacementRoute(
   app: Hono,
   resolving: Resolving,
@@ -67,7 +71,7 @@ export function addPlacementRoute(
       return recalled.placement;
     }
     const placement = await resolving.resolve(name, options);
-    // A URL with `wait` names one write, so nobody asks for it again.
+    // A URL with `wait` refers to one particular write, so it will not be requested again.
     const isRepeated = options.maxAgeMs === undefined && options.wait === undefined;
     if (isRepeated && isWorthKeeping(placement))
       byUrl.set(pathname + search, { options, placement, answer: answerOf(placement) });
@@ -85,7 +89,7 @@ export function addPlacementRoute(
   };
 }
 
-/** Names that nobody has must not displace the texts of real apps. */
+/** Lookups of nonexistent apps must not evict the cached responses of real apps. */
 function isWorthKeeping({ result, complete }: Placement): boolean {
   return result === "found" && complete;
 }

@@ -1,4 +1,8 @@
-/** Runs a router's view on real time and sockets, and reports what it finds: to the metrics, and to regions with wrong routes. */
+/**
+ * Runs the logic with which a router resolves apps (`Router` from `@patina/view`) on the real clock and real sockets.
+ * It records the results in the metrics. When a region says that it does not have an app which the index lists there (a
+ * "correction"), it also reports the wrong row, so that the region's publisher can repair the index.
+ */
 import { connectToRegions, systemClock } from "@patina/view-io";
 import type { Correction, Placement, ResolveOptions, RouterConfig, Switches } from "@patina/placement";
 import type { RouterMetrics } from "@patina/telemetry";
@@ -40,12 +44,15 @@ export class Resolving {
     });
   }
 
-  /** Rejects with `too-many`. */
+  /** Resolves an app by asking its regions. The promise may reject with `too-many`. */
   async resolve(app: string, options: ResolveOptions): Promise<Placement> {
     return new Promise((resolve) => this.ask(app, options, resolve));
   }
 
-  /** Like `Resolver.resolve`. */
+  /**
+   * The callback form of `resolve`. If nothing has changed since `earlier`, `done` receives that same object. See
+   * `Resolver.resolve`.
+   */
   ask(app: string, options: ResolveOptions, done: (placement: Placement) => void, earlier?: Placement): void {
     const report = ({ placement, corrections }: Resolved): void => {
       for (const correction of corrections) this.#correct(correction);
@@ -59,7 +66,10 @@ export class Resolving {
     this.#options.metrics.onResolved(result);
   }
 
-  /** `circuit` is `open` while no agent of the region answers. */
+  /**
+   * The state of the connection to a region. As in a circuit breaker, `open` means that none of its agents is
+   * responding.
+   */
   healthOf(region: string): { readonly rttMs: number | null; readonly circuit: "open" | "closed" } {
     const link = this.router.links.find(region);
     return { rttMs: link?.rttMs ?? null, circuit: link?.failure === undefined ? "closed" : "open" };

@@ -1,4 +1,8 @@
-/** The routes of the router: apps, regions, placements and their explanations. */
+/**
+ * Registers a router's lookup routes: an app's endpoints, placement and explanation, and the lists of apps and regions.
+ * The list of regions also helps workers during a network partition. It says whether a region has competing publishers,
+ * and gives a worker the "roll call": the agents of its region that have recently contacted this router.
+ */
 import { type DirectRoute, leaseOf, serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -14,11 +18,11 @@ import { addAppList } from "../index/app-list.js";
 
 export interface RouterParts extends ExplainParts {
   readonly reloads: Pick<Reloads, "assertLoaded">;
-  /** The regions whose authorities this router has. */
+  /** The regions whose CAs this router trusts. */
   readonly borders: { readonly regions: readonly string[] };
 }
 
-/** Returns the direct route. */
+/** Adds the routes, and returns the fast path that serves common lookups without the HTTP framework. */
 export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
   const { rib, resolving, reloads } = parts;
   serve(app, API.explain, async (c) => explainApp(parts, c.req.param("app")));
@@ -41,6 +45,7 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
     const roll = isWorker ? rollCall.answer(cluster, node, now.monotonicMs) : undefined;
     return { regions: regions.sort((a, b) => (a.region < b.region ? -1 : 1)), roll };
   });
+  // This handler runs before that of `addAppList`, so that a half-loaded map is never listed.
   serve(app, API.listIndexedApps, async (c, next) => {
     reloads.assertLoaded();
     return next().then(() => c.res);
@@ -58,6 +63,10 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
   return (url, request) => endpoints(url, request) ?? placement(url, request);
 }
 
+/**
+ * Whether this router can reach a majority of the routers. If not, it may be missing a competing publisher's
+ * heartbeats.
+ */
 function hearsMostRouters(daemon: Pick<Daemon, "members" | "nodeId" | "store">): boolean {
   const heard = new Set(daemon.members().flatMap(({ nodeId, state }) => (state === "alive" ? nodeId : [])));
   const voters = daemon.store.members.voters();

@@ -1,9 +1,11 @@
 /**
- * Queries across regions, in the format of `/v1/queries`:
+ * Lets a client run one SQL query in several regions through a router. The scope selects all regions, one region, or
+ * the regions of an app:
  *
  *   POST /v1/queries?scope=all | region:iad | app:web    &timeout=SECONDS
  *
- * The first column is the region, and `eoq` lists the regions that answered, and the others with the reason.
+ * The response has the usual format of `/v1/queries`, with the region as an extra first column. The final `eoq` (end of
+ * query) line lists the regions that responded, and the reason for each one that did not.
  */
 import { jsonBody, problemOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
@@ -23,9 +25,9 @@ export interface QueryParts {
 
 const DEADLINE_MS = 10_000;
 const DEADLINE_MS_MAX = 300_000;
-/** Regions per query. A fleet has fewer. */
+/** A safety limit on the regions per query. Real fleets have fewer. */
 const REGIONS_MAX = 256;
-/** Concurrent queries. Each has a stream to every region. */
+/** The most concurrent queries. Each one holds a stream to every selected region. */
 const QUERIES_MAX = 64;
 
 export function addQueryRoutes(app: Hono, parts: QueryParts): void {
@@ -43,8 +45,8 @@ export function addQueryRoutes(app: Hono, parts: QueryParts): void {
     const deadlineMs = deadlineMsOf(c);
     const began = systemNow().monotonicMs;
     const gone = new AbortController();
-    // Counted after the body has arrived, so that slow senders hold no place, and in one step, so that a burst cannot exceed
-    // the limit.
+    // A query counts only once its body has arrived, so that slow senders cannot use up the limit. Nothing is awaited
+    // between the check and the increment, so that a burst cannot exceed it.
     if (underWay >= QUERIES_MAX) {
       throw new AppError("too-many", `${QUERIES_MAX} queries across regions are under way`, {
         hint: "Ask again when one has ended, or ask another router.",
@@ -75,7 +77,7 @@ export function addQueryRoutes(app: Hono, parts: QueryParts): void {
   });
 }
 
-/** Throws `bad-request`, `region-unknown` and `app-absent`. */
+/** Returns the regions that a scope selects. Throws `bad-request`, `region-unknown` or `app-absent`. */
 function targetsOf({ rib, router }: QueryParts, scope: string): Target[] {
   const toTarget = (region: string): Target => ({ region, link: router.links.to(region) });
   if (scope === "all") return [...rib.regions.keys()].sort().slice(0, REGIONS_MAX).map(toTarget);

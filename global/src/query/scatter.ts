@@ -1,6 +1,7 @@
 /**
- * Runs one query in many regions in parallel. Rows are passed on as they arrive, each with its region, and the end lists the
- * regions that answered and those that did not. A region that is down, late or different does not affect the others.
+ * Runs one SQL query in many regions in parallel, for `/v1/queries?scope=` on a router. Rows are forwarded to the
+ * client as they arrive, each with its region, and the result lists the regions that responded and those that did not.
+ * A region that is down, is slow or returns different columns does not affect the others.
  */
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { deadlineSignal, errorOf, PatinaClient } from "@patina/api";
@@ -8,16 +9,19 @@ import { requestAny } from "@patina/view-io";
 
 export interface Target {
   readonly region: string;
-  /** Chooses the agents. The first that starts to answer gets the query's whole time. */
+  /**
+   * The connection to the region, which chooses the agents to try. The first agent that starts responding may use the
+   * query's whole timeout.
+   */
   readonly link: Parameters<typeof requestAny>[0];
 }
 
 export interface ScatterOptions {
   readonly targets: readonly Target[];
-  /** As the client sent it. */
+  /** The SQL statement, exactly as the client sent it. */
   readonly statement: unknown;
   readonly deadlineMs: number;
-  /** Resolves when the client can take more. */
+  /** Sends one line to the client, and resolves when the client can take more. */
   readonly write: (event: unknown) => Promise<void>;
   readonly signal: AbortSignal;
 }
@@ -49,11 +53,11 @@ export async function scatter(options: ScatterOptions): Promise<Gathered> {
 interface Failed {
   readonly region: string;
   readonly error: AppError;
-  /** Rows sent before the error. */
+  /** How many of the region's rows were forwarded before the error. */
   readonly rows: number;
 }
 
-/** Undefined if the region answered completely. */
+/** Forwards one region's rows. Returns the failure, or undefined if the region's response was complete. */
 async function queryRegion(
   { region, link }: Target,
   { statement, deadlineMs }: ScatterOptions,
@@ -68,7 +72,7 @@ async function queryRegion(
     if (first.done === true) throw new AppError("agent-unreachable", "its answer was cut off");
     return startingWith(checked(first.value), events);
   };
-  // Once rows have been passed on, another agent would send the same rows again.
+  // Only `begin` is retried at another agent. Once rows have been forwarded, a retry would send them twice.
   const isOfOneAgent = (thrown: unknown): boolean => !signal.aborted && OF_ONE_AGENT.has(asAppError(thrown).code);
   try {
     await gathering.take(region, await requestAny(link, begin, { isOfOneAgent }));
@@ -93,7 +97,7 @@ async function* startingWith(first: Event, rest: Events): Events {
   }
 }
 
-/** Throws the error that the event reports. */
+/** Returns the event, or throws if it reports an error. */
 function checked(event: Event): Event {
   const { error, ...more } = event;
   if (error !== undefined) throw errorOf({ ...more, detail: error }, messageOf(error));
@@ -115,7 +119,7 @@ class Gathering {
     return this.#rowsByRegion.get(region) ?? 0;
   }
 
-  /** Throws the region's error, and an error if its columns differ. */
+  /** Forwards a region's rows. Throws if the region reports an error, has different columns, or breaks off. */
   async take(region: string, events: Events): Promise<void> {
     let isWhole = false;
     for await (const event of events) {

@@ -1,6 +1,8 @@
 /**
- * Tells a region about wrong index rows: a route that it denies, or an invalid row. Its border then compares and repairs the
- * index. A lost message does no harm, since the border's regular audit finds the same.
+ * Tells a region about wrong rows that this router has found in the global index. A row is wrong if it is invalid, or
+ * if it lists an app that the region says it does not have. The region's publisher then audits and repairs its rows. A
+ * lost report does no harm, because the publisher's regular audit finds the same rows. The API calls these reports
+ * "doubts".
  */
 import { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
@@ -9,14 +11,14 @@ import type { Logger } from "@patina/telemetry";
 
 export interface Doubt {
   readonly region: string;
-  /** The row's app; undefined for the region's own row. */
+  /** The row's app, or undefined for the region's heartbeat row. */
   readonly app?: string;
   readonly reason: string;
 }
 
-/** Reports are collected for this long, so that many denials become one message. */
+/** Wrong rows are collected for this long, so that many of them are sent in one request. */
 const GATHER_MS = 250;
-/** Reports per region and message. Further ones are dropped. */
+/** The most rows in one request to a region. Further rows are dropped. */
 const PER_REGION_MAX = 1000;
 const TIMEOUT_MS = 2000;
 
@@ -50,7 +52,7 @@ export class Doubts {
     await Promise.all(waiting.map(async ([region, doubts]) => this.#sendTo(region, [...doubts.values()])));
   }
 
-  /** The first of a region's agents is its publishing border. */
+  /** Sends the rows to the region's publisher, which is always the first agent in the region's list. */
   async #sendTo(region: string, doubts: readonly Doubt[]): Promise<void> {
     const [border] = this.#apisOf(region);
     if (border === undefined) return;

@@ -1,6 +1,7 @@
 /**
- * Names the running routers to regions whose heartbeats are overdue. A region that was down while its routers were replaced, or that has lost
- * their addresses with its disks, has no other way to find them. Neither has a standalone region when the fleet gets its first routers.
+ * Sends the URLs of the running routers to regions whose heartbeats are overdue. Normally regions contact the routers,
+ * but a region cannot do so if it was down while all routers were replaced, or has lost their addresses along with its
+ * disks. The same applies to a standalone region when its fleet gets its first routers.
  */
 import { PatinaClient } from "@patina/api";
 import { messageOf, Rng } from "@patina/base";
@@ -15,8 +16,9 @@ const TIMEOUT_MS = 2000;
 const WORKERS_CALLED_MAX = 16;
 
 /**
- * Runs until the agent stops. Each round tells one agent of each silent region; its peers learn from that agent.
- * The timer waits for the first heartbeat to become overdue, so it never ends in a healthy fleet. Call the result when `regions` have changed.
+ * Introduces the routers to one agent of each overdue region per round, until this router stops. The agent's peers
+ * learn from it. The timer is set for the moment when the first heartbeat would become overdue, so it never fires in a
+ * healthy fleet. Call the returned function whenever `regions` has changed, to reset the timer.
  */
 export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionState>): () => void {
   const rng = new Rng(newSeed());

@@ -1,4 +1,8 @@
-/** Tells the log and the record of outages which regions this router has lost. */
+/**
+ * Reports the regions that this router has lost contact with. Every router logs when a region is lost, is returning, or
+ * is live again. The live router with the lowest node id also passes the lost regions to `recordOutages`, so that each
+ * outage is recorded once.
+ */
 import { type Daemon, recordOutages } from "@patina/daemon";
 import { defaultLinkConfig, type RegionLinks } from "@patina/view";
 
@@ -8,7 +12,10 @@ const CONTACT_LINES = {
   live: "a region has its traffic back",
 };
 
-/** A short loss raises no finding, but moves the region's traffic for over a minute. */
+/**
+ * Logs each change of a region's state. A short loss raises no finding but diverts traffic for over a minute, so
+ * operators need the log to explain it.
+ */
 export function logContacts(log: Daemon["log"], links: RegionLinks): void {
   links.onRegion((region, link) => {
     let known = link?.contact;
@@ -21,7 +28,7 @@ export function logContacts(log: Daemon["log"], links: RegionLinks): void {
 }
 
 export function recordRegionOutages(daemon: Daemon, links: RegionLinks, lost: () => readonly string[]): void {
-  // A router that has just started calls a region live before it has heard of it.
+  // Require a measured round trip, because a router that has just started considers a region live before any contact.
   const isUp = (region: string): boolean => {
     const link = links.find(region);
     return link?.rttMs !== undefined && link.failure === undefined && link.contact !== "lost";

@@ -1,4 +1,8 @@
-/** Sends a request to some agent of a region, as the region's link chooses it. */
+/**
+ * Lets a router send an HTTP request to a region without choosing an agent, for example for `patina apps explain` or
+ * the dashboard. The router's link (its standing connection to the region) knows which agents are responding. It picks
+ * one, and tries others if that agent fails or `isWhole` finds its response incomplete.
+ */
 import { PatinaClient } from "@patina/api";
 import { AppError } from "@patina/base";
 import type { RegionRequests } from "@patina/features";

@@ -1,21 +1,36 @@
-/** Judges an app across regions, from the index and from each region's list of its hurt apps. */
+/**
+ * Determines an app's health across all regions, for `patina status`, `patina apps list` and the dashboard. It combines
+ * the global index, which says where the app should be serving, with each region's list of apps that have no healthy
+ * machine. `AppTally` then summarises many apps for one finding.
+ */
 import type { Apps } from "./facts.js";
 
-/** The worst first. `standby`: it is meant to run nowhere. `unknown`: a region that runs it has not counted its apps. */
+/**
+ * The states of an app, worst first:
+ * - `down`: it is unhealthy in some region, and no region serves it.
+ * - `degraded`: it is unhealthy in some region, but another region serves it.
+ * - `unknown`: a region that runs it has not counted its unhealthy apps.
+ * - `healthy`: it is served, and is unhealthy nowhere.
+ * - `standby`: it is not meant to be running anywhere.
+ */
 export const APP_STATES = ["down", "degraded", "unknown", "healthy", "standby"] as const;
 export type AppState = (typeof APP_STATES)[number];
 
 const NAMED_MAX = 5;
 
+/** An app's situation in one region. */
 export interface AppPlace {
   readonly region: string;
-  /** As the index has it. */
+  /** The app's class in the index: `serving` if it has a started machine in the region, and otherwise `standby`. */
   readonly class: string;
-  /** Why no machine passes there, although some should. */
+  /** Why none of the app's machines in the region is healthy, although some should be. */
   readonly cause?: string | undefined;
 }
 
-/** An uncounted region may well serve the app, so no app is called down for lack of knowledge. */
+/**
+ * `uncounted` lists the regions whose unhealthy apps are unknown. They may well be serving the app, so missing
+ * information never makes an app `down`.
+ */
 export function appStateOf(places: readonly AppPlace[], uncounted: readonly string[]): AppState {
   const serving = places.filter((it) => it.cause === undefined && it.class === "serving");
   if (places.some(({ cause }) => cause !== undefined)) return serving.length === 0 ? "down" : "degraded";
@@ -23,7 +38,7 @@ export function appStateOf(places: readonly AppPlace[], uncounted: readonly stri
   return serving.length === 0 ? "standby" : "healthy";
 }
 
-/** Sums up apps of one state. It names the first ones by name, in whichever order they are added. */
+/** Summarises the apps in one state: their number, their causes by region, and the alphabetically first few names. */
 export class AppTally {
   #count = 0;
   #names: string[] = [];
@@ -50,7 +65,9 @@ export class AppTally {
   }
 }
 
-/** A region's own list, for an observer that has no index to check it against. */
+/**
+ * Summarises one region's own list of unhealthy apps, for when there is no index to show whether they run elsewhere.
+ */
 export function tallyOf(region: string, byCause: Readonly<Record<string, readonly string[]>>): Apps {
   const tally = new AppTally();
   for (const [cause, apps] of Object.entries(byCause)) for (const app of apps) tally.add(app, [{ region, cause }]);

@@ -1,16 +1,21 @@
-/** Shows findings with one cause as one. A finding only ever goes below one that is at least as severe, so no problem is hidden. */
+/**
+ * Groups findings (the entries of `patina status`) so that one fault appears as one entry. A finding is nested under
+ * the finding that causes it: for example, an old checkpoint goes under an unreadable store. Identical findings from
+ * several agents are merged. A finding is only ever nested under one that is at least as severe, so no problem is
+ * hidden.
+ */
 import { lossOf } from "./conditions.js";
 import { GLOBAL } from "./facts.js";
 import { type Finding, findingOf, titleOf } from "./finding.js";
 import { type FindingName, kindOf, SEVERITIES } from "./kinds.js";
 import { someOf } from "./words.js";
 
-/** So many silent agents may each have their own cause, and their own advice. */
+/** Up to this many unreachable agents are listed separately, because each may have its own cause and remedy. */
 const SILENT_APART_MAX = 3;
 const NAMED_MAX = 5;
 
 const OF_BACKUP = ["refused-checkpoint", "waiting-changes", "old-checkpoint"] as const;
-/** By cause, what it causes in its own cluster. The deepest cause stands first. */
+/** Pairs of a cause and the findings that it produces in the same cluster. The root causes come first. */
 type Effects = readonly (readonly [FindingName, readonly FindingName[]])[];
 const STORE_EFFECTS: Effects = [
   ["unreadable-store", ["failing-checkpoints", ...OF_BACKUP]],
@@ -21,9 +26,10 @@ const STORE_EFFECTS: Effects = [
 ];
 const EFFECTS: Effects = [...STORE_EFFECTS, ["conflicting-schema", ["schema-file"]]];
 const OF_LOSS: readonly string[] = ["silent-agent", "silent-region", "uncounted-apps"] satisfies FindingName[];
-/** Agents of other clusters report these about a lost region, and name it. */
+/** Agents of other clusters report these findings about a lost region, with the region's name in the text. */
 const OF_LOST_REGION: readonly string[] = ["lost-region", "partial-catalog"] satisfies FindingName[];
 
+/** Returns the top-level findings, each with the findings that it causes in `effects`. */
 export function byCause(findings: readonly Finding[], clusters: readonly string[]): Finding[] {
   const losses = findings.filter(({ name, cluster, subject }) => name === lossOf(cluster) && subject === cluster);
   const running = new Set(clusters.filter((cluster) => !losses.some((it) => it.cluster === cluster)));
@@ -50,20 +56,25 @@ export function isOfBackup(name: string): boolean {
   return [...STORE_EFFECTS.map(([cause]) => cause), ...OF_BACKUP, ...others].some((it) => it === name);
 }
 
+/** The sort key of a finding's severity. A lower rank is more severe. */
 export function rankOf({ severity }: Pick<Finding, "severity">): number {
   return SEVERITIES.indexOf(severity);
 }
 
+/** Finds the loss of a whole cluster that explains the finding, if there is one. */
 function lossBehind(it: Finding, losses: readonly Finding[], running: ReadonlySet<string>): Finding | undefined {
   if (OF_LOSS.includes(it.name)) return losses.find(({ cluster }) => cluster === it.cluster);
   if (it.name === "unreachable-routers") return losses.find(({ cluster }) => cluster === GLOBAL);
   if (!OF_LOST_REGION.includes(it.name)) return undefined;
-  // A report that also names a running region says more than the loss does.
+  // If the text also names a running region, the loss explains only part of it, so the finding stays separate.
   const words = it.detail.split(/[\s,:;]+/);
   return words.some((word) => running.has(word)) ? undefined : losses.find(({ cluster }) => words.includes(cluster));
 }
 
-/** Every agent of a cluster reports its tokens, its store and its schema in the same words. */
+/**
+ * Merges findings that differ only in their agent. For example, all agents of a cluster report an expiring token, a
+ * failing store or a schema conflict in the same words.
+ */
 function joinRepeats(findings: readonly Finding[]): Finding[] {
   const alike = new Map<string, Finding[]>();
   for (const it of findings) {

@@ -1,12 +1,17 @@
-/** Turns the facts about one cluster into findings, one for each condition. */
+/**
+ * Turns the facts gathered about one cluster into findings, the entries of `patina status`. Some findings are derived
+ * here from conditions that an observer (the command, a router or an agent) has seen, such as an unreachable agent or
+ * an old checkpoint. Others were reported by the agents themselves, and are only labelled here. `judgeFleet` then
+ * groups and sorts them.
+ */
 import { type AgentFacts, type ClusterFacts, GLOBAL, type Restore } from "./facts.js";
 import { type Finding, findingOf, type Particulars, titleOf } from "./finding.js";
 import { type FindingName, IF_GONE } from "./kinds.js";
 import { count, duration } from "./words.js";
 
-/** As the alert PatinaCheckpointBehind. */
+/** How long changes may wait for a backup. This matches the alert PatinaCheckpointBehind. */
 const WAITING_MS_MAX = 60_000;
-/** As the alert PatinaCheckpointOld. */
+/** How old the newest checkpoint may be. This matches the alert PatinaCheckpointOld. */
 const CHECKPOINT_OLD_MS = 600_000;
 
 type Found = readonly [name: FindingName, particulars: Particulars];
@@ -29,7 +34,7 @@ export function conditionsOf(facts: ClusterFacts): Finding[] {
         count: some,
         detail: text,
         text: `${cluster} ${who}: ${text}`,
-        // One worker reports the drain of its whole region.
+        // A region's drain is reported by a single worker, but the title should name the region.
         ...(name === "drained" && text.startsWith("this region") && { title: `${cluster} is drained` }),
       });
     }),
@@ -50,6 +55,7 @@ export function lossOf(cluster: string): FindingName {
   return cluster === GLOBAL ? "lost-routers" : "lost-region";
 }
 
+/** Findings about a cluster that has never reported, is not responding, or has stopped sending heartbeats. */
 function ofContact({ cluster, agents, isAllAsked, failure, unheardMs }: ClusterFacts): Found[] {
   if (unheardMs === null) {
     const detail = "The routers trust this region, and are waiting for its first agent";
@@ -75,6 +81,7 @@ function ofContact({ cluster, agents, isAllAsked, failure, unheardMs }: ClusterF
   return found;
 }
 
+/** The finding for an agent that is not running normally. */
 function ofState(cluster: string, facts: AgentFacts): Found[] {
   const { name: agent, agents = 1, state, forMs, reasons, through, successor, removal } = facts;
   const who = `${cluster} ${agent}`;
@@ -114,7 +121,10 @@ function ofState(cluster: string, facts: AgentFacts): Found[] {
   }
 }
 
-/** A refusal by all agents is the caller's fault, unless a clock causes it. */
+/**
+ * Reports an agent that rejects the observer's credential. If all agents reject it, the credential is at fault rather
+ * than the agent, unless a wrong clock is the cause.
+ */
 function ofRefusal({ cluster, agents }: ClusterFacts, { name: agent, refusal }: AgentFacts): Found[] {
   if (refusal === undefined) return [];
   const isAccepted = agents.some(
@@ -158,7 +168,7 @@ function ofStore({ cluster, backup, waiting, pendingRestore, unstartedRestore }:
   ];
 }
 
-/** What limits the observer's view. */
+/** Findings about the observer itself, such as agents or a store that it cannot reach. */
 function ofObserver({ cluster, storeFailure, refusal, ownEnding, unreached, partialView }: ClusterFacts): Found[] {
   const source = unreached?.seenBy === undefined ? "unknown" : `as ${unreached.seenBy} sees it`;
   const why = unreached?.isUnasked === true ? "cannot be asked through a local socket" : "this host cannot reach";
@@ -176,6 +186,7 @@ function ofObserver({ cluster, storeFailure, refusal, ownEnding, unreached, part
   ];
 }
 
+/** Returns the finding if there is a text for it, and otherwise nothing. */
 function given(name: FindingName, text: string | undefined): Found[] {
   return text === undefined ? [] : [[name, { text, detail: text }]];
 }

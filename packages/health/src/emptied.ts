@@ -1,6 +1,7 @@
 /**
- * Reports the apps that have just lost their last endpoint because their rows changed. Patina cannot tell a mistake from an intended
- * scale to zero, so the finding is a note, and it expires.
+ * Builds the finding `emptied-apps` of `patina status`. An app is "emptied" if it has just lost its last endpoint
+ * because its rows changed, for example when a script deleted its machines. Patina cannot tell such a mistake from an
+ * intended scale to zero, so the finding is only a note, and expires after 15 minutes.
  */
 import type { ChangedMachines } from "@patina/endpoints";
 import { type EmptiedApp, type EmptiedApps, GLOBAL } from "./facts.js";
@@ -38,7 +39,7 @@ export function summariseEmptied(apps: readonly EmptiedApp[]): Pick<EmptiedApps,
   return { count: apps.length, first: apps.slice(0, NAMED_MAX) };
 }
 
-/** For example, `3 machines deleted and 1 machine stopped`. */
+/** Describes what happened to an app's machines, for example `3 machines deleted and 1 machine stopped`. */
 export function changedText({ deleted, stopped, addressChanged }: ChangedMachines): string {
   return [
     deleted > 0 && `${count(deleted, "machine")} deleted`,
@@ -49,7 +50,10 @@ export function changedText({ deleted, stopped, addressChanged }: ChangedMachine
     .join(" and ");
 }
 
-/** One line for any number of apps. `cluster` is a region if no router could say whether the apps run elsewhere. */
+/**
+ * Builds one finding for all emptied apps. `cluster` is the global tier, or a region if no router could say whether the
+ * apps run elsewhere.
+ */
 export function ofEmptied(cluster: string, emptied: EmptiedApps | undefined): Finding[] {
   const first = emptied?.first[0];
   if (emptied === undefined || first === undefined) return [];
@@ -77,7 +81,7 @@ export function ofEmptied(cluster: string, emptied: EmptiedApps | undefined): Fi
   return [{ ...finding, subject: APPS }];
 }
 
-/** Says where such apps could not be looked for. Undefined if every region was checked. */
+/** Names the regions that could not be checked for emptied apps. Undefined if every region was checked. */
 export function uncheckedText(unchecked: EmptiedApps["unchecked"]): string | undefined {
   const [first] = unchecked;
   if (first === undefined) return undefined;

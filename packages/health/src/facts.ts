@@ -1,10 +1,17 @@
-/** What an observer has seen of a fleet. The command, a router and an agent see different parts, and none of them judges what it sees. */
+/**
+ * The input of `judgeFleet`: what an observer has found out about a fleet. The observer is `patina status`, a router or
+ * a regional agent. Each can see different things, so most fields are optional. Observers only gather these facts, and
+ * leave their assessment to this package, so that all of them apply the same rules.
+ */
 import type { ChangedMachines } from "@patina/endpoints";
 import type { Severity } from "./kinds.js";
 
 export const GLOBAL = "global";
 
-/** A finding as an agent reports it. The agent's severity counts, since it may be of a later release. */
+/**
+ * A finding that an agent reports about itself. The agent's severity is used, because the agent may run a later release
+ * than the observer.
+ */
 export interface Reported {
   readonly name: string;
   readonly severity: Severity;
@@ -12,28 +19,29 @@ export interface Reported {
 }
 
 export interface AgentFacts {
-  /** Its worker's name, with the node and the address if several hosts have had that name. */
+  /** The agent's worker name, followed by its node and address if several hosts have had that name. */
   readonly name: string;
+  /** `silent` means unreachable. `expired` and `untrusted` refer to the agent's certificate. */
   readonly state: "running" | "unready" | "stopped" | "silent" | "expired" | "untrusted";
-  /** The number of agents that it stands for, if the observer has summed some up. */
+  /** How many agents this entry represents, if the observer has combined several. */
   readonly agents?: number | undefined;
-  /** For how long it has been missed. */
+  /** How long the agent has been unreachable or stopped. */
   readonly forMs?: number | undefined;
-  /** Why it is not ready. */
+  /** Why the agent is not ready. */
   readonly reasons?: readonly string[] | undefined;
   readonly reported?: readonly Reported[];
-  /** Why it refuses the observer's credential. */
+  /** Why the agent rejects the observer's credential. */
   readonly refusal?: string | undefined;
-  /** The tunnel through which it was asked. */
+  /** The address of the tunnel through which the agent was contacted. */
   readonly through?: string | undefined;
-  /** Another host that runs with its name. */
+  /** Another running host that has the same worker name. */
   readonly successor?: string | undefined;
   /** The command that removes only this host, if others have its name. */
   readonly removal?: string | undefined;
 }
 
 export interface Backup {
-  /** Since the newest checkpoint. Null without one. */
+  /** The age of the newest checkpoint, or null if there is none. */
   readonly ageMs: number | null;
   /** For how long changes have waited for a checkpoint. Undefined if the observer cannot tell. */
   readonly waitingMs?: number | undefined;
@@ -46,11 +54,11 @@ export interface Restore {
   readonly at: string | null;
 }
 
-/** Some apps of one kind. */
+/** A summary of the apps in one state. `names` has only the first few of them. */
 export interface Apps {
   readonly count: number;
   readonly names: readonly string[];
-  /** By region, the most common cause first. */
+  /** How many apps have each cause in each region, with the most common cause first. */
   readonly causes: readonly { readonly region: string; readonly cause: string; readonly apps: number }[];
 }
 
@@ -64,7 +72,7 @@ export interface EmptiedApp extends ChangedMachines {
 
 export interface EmptiedApps {
   readonly count: number;
-  /** The few most urgent ones. */
+  /** The few most urgent apps. */
   readonly first: readonly EmptiedApp[];
   /** False if a region has had more such apps or changes than it reports. */
   readonly isWhole: boolean;
@@ -72,14 +80,15 @@ export interface EmptiedApps {
   readonly unchecked: readonly { readonly region: string; readonly reason: string }[];
 }
 
+/** The unhealthy apps of the whole fleet. */
 export interface HurtApps {
-  /** Missing from routers of 0.4.0. */
+  /** Routers of 0.4.0 do not send this field. */
   readonly emptied?: EmptiedApps;
-  /** No region has a passing machine of these. */
+  /** The apps that have no healthy machine in any region. */
   readonly down: Apps;
-  /** One region has none, and another one serves them. */
+  /** The apps that have no healthy machine in some region, but are served by another. */
   readonly degraded: Apps;
-  /** Regions whose hurt apps are not all known, so both counts may be too low. */
+  /** The regions whose unhealthy apps are not all known, so that both counts may be too low. */
   readonly uncounted: readonly string[];
 }
 
@@ -94,10 +103,13 @@ export interface ClusterFacts {
   /** The age of the region's last heartbeat, if that is overdue. Null if there never was one. */
   readonly unheardMs?: number | null | undefined;
   readonly backup?: Backup | undefined;
-  /** What a region knows of its own apps, for an observer without a router. */
+  /**
+   * The region's own list of unhealthy apps, for an observer without a router. `isWhole` is false if the list is
+   * incomplete.
+   */
   readonly hurt?: (Apps & { readonly isWhole: boolean }) | undefined;
   readonly emptied?: EmptiedApps | undefined;
-  /** The note that agents without data have left in the store. */
+  /** Why empty agents are waiting instead of restoring their data. They leave this reason in the object store. */
   readonly waiting?: string | undefined;
   readonly pendingRestore?: Restore | undefined;
   /** A restore in the store that no agent has begun. */
@@ -106,26 +118,32 @@ export interface ClusterFacts {
   readonly storeFailure?: string | undefined;
   /** Why the whole cluster refuses the observer's credential. */
   readonly refusal?: string | undefined;
-  /** In words, that the observer's own certificate ends soon. */
+  /** A warning that the observer's own certificate expires soon. */
   readonly ownEnding?: string | undefined;
-  /** Agents that the observer cannot reach, or has not asked because it uses a local socket, and whose view it has instead. */
+  /**
+   * The number of agents that the observer cannot reach, or has not asked because it uses a local socket. `seenBy` is
+   * the agent whose view of them is used instead.
+   */
   readonly unreached?:
     | { readonly agents: number; readonly seenBy: string | undefined; readonly isUnasked?: boolean }
     | undefined;
   /** The hosts of this cluster on which a router runs. Undefined if the observer cannot tell. */
   readonly routerHosts?: readonly string[] | undefined;
-  /** Of the global tier: why the observer may not see all regions. */
+  /** Why the observer may not see all regions. It is set only for the global tier. */
   readonly partialView?: string | undefined;
   /** Agents that answer although they were revoked. */
   readonly revoked?: readonly string[];
-  /** Members that gossip does not know, each with the command that removes it. */
+  /** Recorded members that gossip has had no contact with, each with the command that removes it. */
   readonly unheard?: readonly { readonly name: string; readonly removal: string }[];
-  /** Agents that answer the observer, although one agent takes them for dead. */
+  /**
+   * Evidence of a network partition: the agents in `names` respond to the observer, but the agent `by` considers them
+   * dead.
+   */
   readonly cut?: { readonly by: string; readonly names: readonly string[] } | undefined;
 }
 
 export interface FleetFacts {
   readonly clusters: readonly ClusterFacts[];
-  /** From a router, or from a worker of a standalone fleet. */
+  /** The fleet's unhealthy apps, according to a router or to a worker of a standalone fleet. */
   readonly hurt?: HurtApps | undefined;
 }

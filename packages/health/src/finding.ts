@@ -1,4 +1,8 @@
-/** One finding, as the judge gives it to every interface. */
+/**
+ * Defines a finding: one problem, warning or note, as `patina status`, the dashboard and the metrics receive it.
+ * `findingOf` builds a finding from the defaults of its kind (see `kinds.ts`) and the details of the case. The other
+ * helpers word its title, and fill names into its remedy so that commands run as printed.
+ */
 import { GLOBAL } from "./facts.js";
 import { kindOf, MEMBERS, type Severity } from "./kinds.js";
 import { count } from "./words.js";
@@ -7,7 +11,7 @@ export interface Finding {
   readonly name: string;
   readonly severity: Severity;
   readonly cluster: string;
-  /** An agent, the cluster, or `apps`. */
+  /** What the finding is about: an agent's name, the cluster's name, or `apps`. */
   readonly subject: string;
   /** How many agents or apps it is about. */
   readonly count: number;
@@ -15,18 +19,19 @@ export interface Finding {
   readonly title: string;
   /** What the title leaves out. */
   readonly detail: string;
-  /** Both in one sentence, as `patina status` prints it. */
+  /** The title and the detail in one sentence, as `patina status` prints it. */
   readonly text: string;
   /** Whether traffic is affected, and how. */
   readonly impact: string;
   readonly remedy: string;
   readonly runbook: string;
-  /** The apps that it names, so that the page can link to them. */
+  /** The apps that the finding names, so that the dashboard can link to them. */
   readonly apps?: readonly string[];
   /** The findings that it causes, and the same finding at other agents. */
   readonly effects: readonly Finding[];
 }
 
+/** The details of one case, which override the defaults of the finding's kind. */
 export type Particulars = Pick<Finding, "text"> &
   Partial<Pick<Finding, "severity" | "count" | "title" | "detail" | "impact" | "remedy" | "runbook" | "apps">> & {
     readonly agent?: string;
@@ -37,16 +42,14 @@ export const APPS = "apps";
 export function findingOf(name: string, cluster: string, { agent, ...own }: Particulars): Finding {
   const [severity, title] = kindOf(name);
   const isOne = agent !== undefined && (own.count ?? 1) === 1;
+  const clusterLabel = cluster === GLOBAL ? "The global tier" : cluster;
   return {
     name,
     severity,
     cluster,
     subject: agent ?? cluster,
     count: 1,
-    title:
-      agent === undefined
-        ? `${cluster === GLOBAL ? "The global tier" : cluster} ${title}`
-        : titleOf(cluster, agent, own.count ?? 1, title),
+    title: agent === undefined ? `${clusterLabel} ${title}` : titleOf(cluster, agent, own.count ?? 1, title),
     detail: "",
     ...adviceOf(name, cluster, isOne ? workerOf(agent) : undefined),
     ...own,
@@ -55,7 +58,10 @@ export function findingOf(name: string, cluster: string, { agent, ...own }: Part
   };
 }
 
-/** A kind with several causes has several runbooks. An agent then ends its text with the right one, which replaces the kind's. */
+/**
+ * Matches a trailing "See ops/….md". If a kind of finding has several causes, the agent ends its text with the right
+ * runbook, which replaces the kind's default.
+ */
 const OWN_RUNBOOK = /[.:;,]? [Ss]ee (ops\/[\w/-]+\.md(?:#[\w-]+)?)\.?$/;
 
 export function runbookIn(text: string): { readonly runbook?: string } {
@@ -67,7 +73,10 @@ function withOwnRunbook({ text, detail = "" }: Particulars): Partial<Finding> {
   return { ...runbookIn(text), text: text.replace(OWN_RUNBOOK, ""), detail: detail.replace(OWN_RUNBOOK, "") };
 }
 
-/** A router has no machines, so these findings mean something else in the global tier. */
+/**
+ * The usual impact of these findings concerns a worker's machines. A router has none, so it gets `ROUTER_IMPACT`
+ * instead.
+ */
 const OF_ONE_ROUTER = new Set([
   "silent-agent",
   "unheard-member",
@@ -78,7 +87,10 @@ const OF_ONE_ROUTER = new Set([
 ]);
 const ROUTER_IMPACT = "Traffic is not affected as long as another router is healthy";
 
-/** What a kind of finding means in one cluster. If the remedy needs an agent's name and there is none, it lists the agents instead. */
+/**
+ * The impact, remedy and runbook of a kind of finding in one cluster. If the remedy needs an agent's name and none is
+ * given, it advises listing the agents instead.
+ */
 export function adviceOf(
   name: string,
   cluster: string,
@@ -109,18 +121,20 @@ export function titleOf(cluster: string, agent: string, agents: number, predicat
 
 const PLURALS: Readonly<Record<string, string>> = { is: "are", has: "have", does: "do" };
 
-/** `is down` for one, and `are down` for more. */
+/** Makes a predicate agree with the number of its subjects: `is down` for one, and `are down` for several. */
 export function agreeing(predicate: string, subjects: number): string {
   if (subjects === 1) return predicate;
   return predicate.replace(/^\w+/, (verb) => PLURALS[verb] ?? verb.replace(/s$/, "")).replace(/\bits\b/, "their");
 }
 
-/** The worker's name within an agent's label. */
+/** Extracts the worker name from an agent's label, which may end with its node and address in parentheses. */
 export function workerOf(label: string): string {
   return label.replace(/ \(node \w{8}( at \S+)?\)$/, "");
 }
 
-/** Messages put commands between backticks, so a name's own backtick is spelt out. */
+/**
+ * A shell expression for a backtick. Messages enclose commands in backticks, so a command cannot contain a literal one.
+ */
 const BACKTICK = String.raw`'"$(printf '\140')"'`;
 
 /** Quotes a name, so that a command with it can be pasted. */
@@ -133,7 +147,10 @@ export function withEffects(findings: readonly Finding[]): Finding[] {
   return findings.flatMap((it) => [it, ...withEffects(it.effects)]);
 }
 
-/** Undefined if the text has a command of its own, which is more exact than the general remedy. */
+/**
+ * The remedy to print after a finding. Undefined if the text already has a command, which is more specific than the
+ * general remedy.
+ */
 export function nextStepOf({ text, remedy }: Finding): string | undefined {
   return /\bpatina [a-z]/.test(text) ? undefined : remedy;
 }

@@ -1,6 +1,7 @@
 /**
- * Judges the health of a fleet from what an observer has seen of it: the findings, their severities and remedies, and the apps
- * that are hurt. The command, the web page and the metrics all take their verdict from here. It must not ask an agent or print
+ * Assesses the health of a fleet. Given the facts that an observer has gathered, `judgeFleet` returns the findings
+ * (problems, warnings and notes) with their remedies, including the apps that are unhealthy. `patina status`, the
+ * dashboard and the metrics all use this package, so they apply the same rules. It must not contact an agent or print
  * anything.
  */
 export { APP_STATES, type AppPlace, type AppState, appStateOf, AppTally, tallyOf } from "./app-states.js";

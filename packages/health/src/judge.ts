@@ -1,4 +1,8 @@
-/** The one judge of a fleet's health. `patina status`, the web page and `patina_conditions` show its result, and have no rules of their own. */
+/**
+ * Turns the facts gathered about a fleet into a sorted list of findings: unhealthy apps (`hurt` in the facts), and the
+ * problems, warnings and notes of each cluster. `patina status`, the dashboard and the metric `patina_conditions` all
+ * show this result, and have no rules of their own.
+ */
 import { type Cause, CAUSE_TEXTS } from "@patina/endpoints";
 import { byCause, rankOf } from "./causes.js";
 import { conditionsOf } from "./conditions.js";
@@ -10,11 +14,17 @@ import { ofRouterPlacement } from "./router-placement.js";
 import { count, someOf } from "./words.js";
 
 const CAUSES_NAMED_MAX = 3;
-/** With these causes, Patina cannot tell whether the machines are running. */
+/**
+ * With these causes, Patina cannot tell whether the machines are running, so lookups still return them if the app has
+ * no others.
+ */
 const FAILING_OPEN: readonly string[] = ["worker-down", "registrar-down", "region-lost"] satisfies Cause[];
 const ORDER = new Map(Object.keys(KINDS).map((name, at) => [name, at]));
 
-/** The affected apps come first. Then follow their possible causes, the most severe first, each with its other effects. */
+/**
+ * Returns all findings. Unhealthy apps come first, followed by their possible causes in order of severity, each with
+ * its other effects nested under it.
+ */
 export function judgeFleet({ clusters, hurt }: FleetFacts): Finding[] {
   const ofRegions = clusters.flatMap((it) =>
     it.hurt ? ofApps("hurt-apps", it.cluster, it.hurt, it.hurt.isWhole) : [],
@@ -22,7 +32,8 @@ export function judgeFleet({ clusters, hurt }: FleetFacts): Finding[] {
   const apps = hurt === undefined ? ofRegions : ofFleet(hurt, clusters);
   const emptied = [...ofEmptied(GLOBAL, hurt?.emptied), ...clusters.flatMap((it) => ofEmptied(it.cluster, it.emptied))];
   const uncounted = clusters.flatMap(({ cluster, hurt: own }) => {
-    if (!(hurt?.uncounted.includes(cluster) ?? own?.isWhole === false)) return [];
+    const isUncounted = hurt?.uncounted.includes(cluster) ?? own?.isWhole === false;
+    if (!isUncounted) return [];
     const detail = "More apps may be unhealthy there";
     return findingOf("uncounted-apps", cluster, {
       detail,
@@ -32,12 +43,16 @@ export function judgeFleet({ clusters, hurt }: FleetFacts): Finding[] {
   const names = clusters.map(({ cluster }) => cluster);
   const causes = byCause([...clusters.flatMap(conditionsOf), ...uncounted, ...ofRouterPlacement(clusters)], names);
   causes.sort((a, b) => rankOf(a) - rankOf(b) || placeOf(a) - placeOf(b));
-  // A platform that scales apps to zero always has emptied apps, so they must not push a problem off the first screen.
+  // A platform that scales apps to zero always has apps that have just lost their last endpoint. They must not push a
+  // problem off the first screen.
   const problems = causes.filter(({ severity }) => severity === "problem");
   return [...apps, ...problems, ...emptied, ...causes.slice(problems.length)];
 }
 
-/** A lost region explains more than any single agent. */
+/**
+ * The order among findings of equal severity. A lost region comes first, because it explains more than any single
+ * agent's finding.
+ */
 function placeOf({ name, cluster, subject }: Finding): number {
   return name === "lost-region" && subject === cluster ? -1 : (ORDER.get(name) ?? ORDER.size);
 }
@@ -52,7 +67,8 @@ function ofFleet({ down, degraded, uncounted }: HurtApps, clusters: readonly Clu
     );
   return [
     ...ofApps("down-apps", GLOBAL, down, isWhole, down.causes.every(isOnlyCutOff) ? "may be down" : undefined),
-    // An uncounted region may not serve them either.
+    // If a region has not counted its apps, do not claim that other regions serve these: they may be unhealthy there
+    // too.
     ...ofApps("degraded-apps", GLOBAL, degraded, isWhole, isWhole ? undefined : "is down in one region or more"),
   ];
 }
@@ -78,7 +94,11 @@ function ofApps(
   return [{ ...findingOf(name, cluster, { ...particulars, ...(impact !== undefined && { impact }) }), subject: APPS }];
 }
 
-/** An app is counted under one of its machines' causes, so its other machines may be unreachable, and still be returned. */
+/**
+ * Says how down apps affect traffic, or returns undefined for mixed causes. Each app is counted under only one of its
+ * machines' causes, so lookups may still return other, unreachable machines. The text therefore says "no healthy
+ * endpoints" rather than "none".
+ */
 function impactOfDown({ causes }: Apps): string | undefined {
   const failsOpen = causes.map(({ cause }) => FAILING_OPEN.includes(cause));
   if (failsOpen.every(Boolean))
@@ -86,7 +106,7 @@ function impactOfDown({ causes }: Apps): string | undefined {
   return failsOpen.includes(true) ? undefined : "Traffic is affected: lookups return no healthy endpoints";
 }
 
-/** A region of a later release may know further causes. */
+/** Describes a cause in words. An unknown cause, from a region of a later release, is shown as it is. */
 export function causeText(cause: string): string {
   return Object.hasOwn(CAUSE_TEXTS, cause) ? CAUSE_TEXTS[cause as keyof typeof CAUSE_TEXTS] : cause;
 }

@@ -1,16 +1,18 @@
 /**
- * Every kind of finding, with its severity, its remedy, its runbook and its impact. `patina status`, the web page and the metrics take them from here.
+ * The catalogue of all kinds of finding (health warning), each with its severity, title, remedy, runbook and impact on
+ * traffic. `patina status`, the dashboard and the metrics all take these from here. There are three severities:
  *
- *   problem   traffic or data is affected: `status` fails, and the page is red
- *   warning   apps are unhealthy, or it will matter at the next restart or accident
- *   note      an operator's own doing, which is easy to forget, or a limit of what is known
+ *   problem   Traffic or data is affected. `status` fails, and the dashboard is red.
+ *   warning   Apps are unhealthy, or the fault will matter at the next restart or failure.
+ *   note      An operator did this on purpose but could forget it, or some information is missing.
  */
 export const SEVERITIES = ["problem", "warning", "note"] as const;
 export type Severity = (typeof SEVERITIES)[number];
 
 /**
- * The title follows the name of its subject. In a remedy, `CLUSTER` stands for `--region NAME` or `--global`, and `NAME` for the agent.
- * The runbook is a path below `ops/`. The impact says whether traffic is affected. No text ends with a full stop.
+ * The title is printed after the name of its subject, and continues that sentence. In a remedy, `CLUSTER` is replaced
+ * by `--region NAME` or `--global`, and `NAME` by the agent's name. The runbook is a path under `ops/`. The impact says
+ * whether traffic is affected. No text ends with a full stop.
  */
 type Kind = readonly [severity: Severity, title: string, remedy: string, runbook: string, impact: string];
 
@@ -18,7 +20,10 @@ type Kind = readonly [severity: Severity, title: string, remedy: string, runbook
 const DOCTOR = "Test the store with `patina checkpoint doctor CLUSTER`";
 export const MEMBERS = "See which agents are reachable with `patina members CLUSTER`";
 const WORKERS = "List the workers with `patina workers list CLUSTER`";
-/** A silent host may only be cut off, and a removal deletes its machines. So the advice ends with the dry run. */
+/**
+ * An unreachable host may only be behind a network partition, and a removal deletes its machines. The advice therefore
+ * suggests only a dry run.
+ */
 export const IF_GONE = "Check its agent and its network. If the host is permanently gone, preview its removal with";
 const CLOCK = "Fix the host's time synchronization";
 const UNHEALTHY = "List them with `patina apps list --health unhealthy`";
@@ -42,7 +47,10 @@ const MACHINES = "Those machines receive no traffic";
 const NO_ROUTERS =
   "Workers keep resolving their own region's apps and the apps that they have cached, but see no changes from other regions";
 
-/** Agents have reported these since 0.3.0 or earlier. Alerts select them in `patina_findings`, so no name joins or leaves this table. */
+/**
+ * The findings that agents have reported since 0.3.0 or earlier. Users' alerts select them in `patina_findings`, so
+ * never add or remove a name here.
+ */
 // prettier-ignore
 const ALERTED = {
   "shared-address":       ["problem", "shares its gossip address with another agent", "Set gossip.advertise to each host's own address", "guide/operate/host.md", STALE],
@@ -127,7 +135,9 @@ const ALERTED = {
                            "Drained machines receive no traffic"],
 } as const satisfies Record<string, Kind>;
 
-/** Of the metrics, only `patina_conditions` has these. */
+/**
+ * All other findings; add new ones here. They appear in the metric `patina_conditions`, but not in `patina_findings`.
+ */
 // prettier-ignore
 const OTHERS = {
   "down-apps":           ["warning", "is down", "List them with `patina apps list --health down`", "guide/operate/troubleshooting.md#an-app-has-no-endpoints",
@@ -191,7 +201,7 @@ const OTHERS = {
 
 export type FindingName = keyof typeof ALERTED | keyof typeof OTHERS;
 
-/** Of two findings with one severity, the one that stands first here is shown first. */
+/** All kinds. Findings of equal severity are shown in this order. */
 export const KINDS: Readonly<Record<FindingName, Kind>> = { ...OTHERS, ...ALERTED };
 
 /** The labels of `patina_findings`. */
@@ -203,7 +213,7 @@ export function severityOf(name: FindingName): Severity {
   return KINDS[name][0];
 }
 
-/** A name that this release does not know comes from an agent of another one. */
+/** Looks up a kind. An unknown name, which an agent of another release may report, gets a generic entry. */
 export function kindOf(name: string): Kind {
   return Object.hasOwn(KINDS, name) ? KINDS[name as FindingName] : KINDS.unnamed;
 }

@@ -1,4 +1,8 @@
-/** Reads facts from the documents that agents and routers give. */
+/**
+ * Converts API responses into the facts from which `judgeFleet` derives a fleet's findings. There are three kinds of
+ * response: an agent's `/readyz`, an agent's report on its cluster, and a router's overview of the regions. The
+ * interfaces here declare only the fields that are needed.
+ */
 import {
   type AgentFacts,
   type Backup,
@@ -20,14 +24,18 @@ interface Readiness {
 
 /** One agent's summary of its cluster. */
 export interface Report {
+  /** The name of the reporting agent. */
   readonly by: string;
+  /** The number of workers in each state. */
   readonly workers: Readonly<Partial<Record<string, number>>>;
+  /** Details of workers that are not running normally. `workers` may count more than are listed here. */
   readonly unwell?:
     | readonly (Pick<AgentFacts, "forMs" | "reasons" | "successor" | "removal"> & {
         readonly worker: string;
         readonly state: string;
       })[]
     | undefined;
+  /** The findings that the cluster's agents report about themselves. */
   readonly notices: readonly {
     readonly worker: string;
     readonly text: string;
@@ -43,6 +51,7 @@ export interface Report {
 /** A router's summary of a region. */
 export interface Overview {
   readonly region: string;
+  /** `fresh` unless the region's heartbeat is overdue. */
   readonly grade: string;
   readonly heardAgeMs: number | null;
   readonly failure: string | null;
@@ -50,10 +59,16 @@ export interface Overview {
   readonly report: Report | null;
 }
 
-/** A suspected agent is still heard, so it is no finding. */
+/**
+ * Maps a report's worker states to those of the facts. `suspect` is omitted, because a suspected agent still counts as
+ * reachable.
+ */
 const STATES = { dead: "silent", stopped: "stopped", behind: "unready" } as const;
 
-/** An agent of an unsupported release names no findings. Its warnings still count, so that none of its problems is hidden. */
+/**
+ * Extracts the findings from a `/readyz` response. An unsupported release sends only unnamed warnings, which are
+ * included so that none of its problems is hidden.
+ */
 export function reportedIn({ version, findings, warnings = [], problems = [] }: Readiness): readonly Reported[] {
   const own =
     findings ??
@@ -75,7 +90,7 @@ export function factsOfReport(
     const agents = (workers[tile] ?? 0) - named.length;
     return agents <= 0 ? named : [...named, { name: count(agents, "agent"), state, agents }];
   });
-  // The reasons of an agent that is not ready are both in `unwell` and among the notices.
+  // Skip `unready-agent`, because `unwell` already has those agents and their reasons.
   const reporting = notices
     .filter(({ name }) => name !== "unready-agent")
     .map(
@@ -98,7 +113,9 @@ export function factsOfReport(
   return { cluster, agents: [...ailing, ...reporting], backup: checkpoints ?? undefined, routerHosts };
 }
 
-/** The last report of a region that has fallen silent since is history, and proves nothing about its agents now. */
+/**
+ * If the region is unreachable, its last report is ignored, because it says nothing about the agents' current state.
+ */
 export function factsOfRegion({ region, grade, heardAgeMs, failure, waiting, report }: Overview): ClusterFacts {
   const own = report === null || failure !== null ? { cluster: region, agents: [] } : factsOfReport(region, report);
   return { ...own, failure: failure ?? undefined, unheardMs: grade === "fresh" ? undefined : heardAgeMs, waiting };

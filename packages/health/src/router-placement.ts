@@ -1,13 +1,17 @@
-/** Finds out whether the loss of one region would take all routers with it. A router's region is known only if it shares a worker's host. */
+/**
+ * Builds the warning `routers-in-one-region`, for a fleet in which the loss of one region would take all routers with
+ * it. Routers do not belong to a region, so a router's location is known only if it shares a host with a worker. The
+ * warning appears only if that is true of every router.
+ */
 import { type ClusterFacts, GLOBAL } from "./facts.js";
 import { type Finding, findingOf } from "./finding.js";
 
-/** Such an address says nothing about where a host is. */
+/** A loopback address says nothing about where a host is. */
 const LOOPBACK = /^(127\.[\d.]+|\[::1\]|(.+\.)?localhost)$/;
 
 /**
- * The hosts of a cluster on which a router runs, from the URLs of its members. For a region, pass the routers' URLs too. For the global
- * tier, the result is undefined unless every member's host is known.
+ * Returns those of a cluster's hosts on which a router runs, given its members' URLs. For a region, also pass the
+ * routers' URLs. For the global tier, omit them; the result is then undefined unless every member's host is known.
  */
 export function routerHostsAmong(
   members: readonly (string | undefined)[],
@@ -26,7 +30,7 @@ function hostOf(api: string | undefined): string | undefined {
 
 export function ofRouterPlacement(clusters: readonly ClusterFacts[]): Finding[] {
   const hosts = clusters.find(({ cluster }) => cluster === GLOBAL)?.routerHosts ?? [];
-  // A region that has not started has no host for a router yet.
+  // Ignore regions that have not started, because they have no host on which a router could run.
   const regions = clusters.filter(
     ({ cluster, unheardMs, isAllAsked, agents }) =>
       cluster !== GLOBAL && unheardMs !== null && (isAllAsked !== true || agents.length > 0),

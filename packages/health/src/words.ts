@@ -1,4 +1,7 @@
-/** Numbers and times as findings and the page write them. */
+/**
+ * Formats numbers, durations and lists of names for people. Findings and the dashboard share these helpers, so that
+ * both show a value in the same way.
+ */
 
 const NUMBERS = new Intl.NumberFormat("en-US");
 
@@ -27,13 +30,13 @@ export function ago(ms: number | null | undefined): string {
   return ms < 1500 ? "just now" : `${duration(ms)} ago`;
 }
 
-/** `a, b, and 7 more`. */
+/** Lists some names out of `total`, for example `a, b, and 7 more`. */
 export function someOf(names: readonly string[], total: number): string {
   if (names.length === 0) return `${number(total)} of them`;
   return names.join(", ") + (total > names.length ? `, and ${number(total - names.length)} more` : "");
 }
 
-/** What the loss of a cluster would cost now. */
+/** Says how far a backup is behind, which is how much would be lost if the cluster lost its disks now. */
 export function backlogText(waitingMs: number): string {
   return waitingMs === 0 ? "up to date" : `${duration(Math.max(1000, waitingMs))} behind`;
 }

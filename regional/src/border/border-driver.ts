@@ -1,4 +1,9 @@
-/** Runs the border: passes the region's changes to it, manages its timers, and performs its effects. */
+/**
+ * Runs a region's publisher, which tells the routers (the global tier) which apps the region has. The decisions are
+ * made by `Border`, a state machine without I/O; "border" is the publisher's name in settings and routes. This driver
+ * feeds it the agent's events, runs its timers, and sends its requests. Every regional agent runs a driver, but
+ * normally only one agent per region publishes at a time.
+ */
 import type { Sign } from "@patina/api";
 import { appNameProblem, unreachable } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -18,8 +23,9 @@ import { BORDER, PLACEMENT_VIEW } from "../tier.js";
 export interface BorderDriverOptions {
   readonly daemon: Daemon;
   readonly routers: Routers;
-  /** Runs before each request to the global tier, and may fail it. */
+  /** Runs before each request to the global tier. If it throws, the request is not sent and counts as failed. */
   readonly beforeRequest?: () => Promise<void>;
+  /** How long an app stays in the index after it has left the region, in case it is only restarting. */
   readonly holdDownMs: number;
   /** The region's location, for callers that prefer near regions. */
   readonly location: { readonly lat: number; readonly lon: number } | undefined;
@@ -47,7 +53,8 @@ export class BorderDriver {
     this.#beforeRequest = beforeRequest;
     const { name: region, generation } = daemon.store.cluster;
     this.#daemon = daemon;
-    // Each region has its own order of global agents, which spreads the load. All its borders use the same order.
+    // Each region tries the routers in its own order, which spreads the load. All agents of a region use the same
+    // order.
     const apis = (): string[] => routers.inOrder(region);
     const revokedHosts = new RevokedHosts(daemon);
     const onAccepted = (): void => daemon.confirmTime();
@@ -68,20 +75,27 @@ export class BorderDriver {
     routers.onChanged(() => this.#step({ kind: "globals", count: apis().length }));
   }
 
-  /** Counts since the start. `doubts`: rows that routers reported as wrong. `examined`: how often the class of an app was read. */
+  /**
+   * The publisher's counters since the agent started, for `GET /v1/border`. `doubts` counts the index rows that routers
+   * have reported as wrong, and `examined` counts how often an app's class was read.
+   */
   get counts(): BorderCounts & Record<"doubts" | "examined", number> & Pick<Border, "isPublishing" | "keepsSummary"> {
     const { isPublishing, keepsSummary, counts } = this.#border;
     return { ...counts, doubts: this.#doubts, examined: this.#view.examined, isPublishing, keepsSummary };
   }
 
-  /** This border's summary of the app, published or not; undefined for an unknown app. */
+  /**
+   * The class (`serving` or `standby`) that this agent has computed for the app, even if it is not published yet.
+   * Undefined for an unknown app.
+   */
   advertised(app: string): PlacementClass | undefined {
     return this.#border.advertised(app);
   }
 
   /**
-   * The class of an app on whose rows the view fails. An agent without the summary has no memory of it, and takes the app for
-   * standing by, so that it still lists the app's machines.
+   * The class to use for an app when the SQL view `app_placement` fails on its rows. Only the first few agents in the
+   * publishing order keep a summary of all apps, from which they know the last class. Any other agent assumes
+   * `standby`, so that it still lists the app's machines.
    */
   lastClass(app: string): PlacementClass | undefined {
     const known = this.#border.advertised(app);
@@ -89,7 +103,9 @@ export class BorderDriver {
     return this.#view.classOf(app) === undefined ? undefined : "standby";
   }
 
-  /** Reports from a router about wrong rows. Returns true if this border is the one that repairs them. */
+  /**
+   * Handles a router's report of wrong index rows. Returns true if this agent is the publisher, and will repair them.
+   */
   onDoubts(rows: readonly { readonly app: string | null; readonly reason: string }[]): boolean {
     this.#doubts += rows.length;
     const [first] = rows;
@@ -99,7 +115,10 @@ export class BorderDriver {
     return true;
   }
 
-  /** An operator confirms the held removals. Returns the number of apps. */
+  /**
+   * Confirms, for an operator, the withdrawals that were put on hold because too many apps vanished at once. Returns
+   * the number of apps.
+   */
   confirmWithdrawals(): number {
     const { held } = this.#border.counts;
     this.#daemon.log.warn({ apps: held }, "an operator confirmed the held withdrawals");
@@ -107,7 +126,9 @@ export class BorderDriver {
     return held;
   }
 
-  /** Why an app is not published although it exists; undefined for any other app. */
+  /**
+   * Explains why an existing app's name cannot be published. Undefined if the name is valid, or the app does not exist.
+   */
   problemOf(app: string): string | undefined {
     const problem = appNameProblem(app);
     return problem === undefined || this.#view.classOf(app) === undefined ? undefined : problem;
@@ -115,7 +136,7 @@ export class BorderDriver {
 
   start(addressColumn = defaultEndpointRules.addressColumn): void {
     this.#daemon.watchFinding("unpublishable-apps", () => unpublishableText(this.#border.unpublishable));
-    // A region without routers may be a plain replicated database.
+    // A region without routers may be used as a plain replicated database, whose schema needs no apps.
     const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.store.cluster.name).length > 0;
     this.#daemon.watchFinding("schema-without-apps", () => (hasRouters() ? this.#view.schemaFault : undefined));
     this.#daemon.watchFinding("unpublished-tables", () =>
@@ -141,7 +162,7 @@ export class BorderDriver {
     for (const effect of this.#border.handle(input, systemNow())) this.#perform(effect);
   }
 
-  /** Examines as many apps as fit into a short slice of time. */
+  /** Re-examines as many changed apps as fit into one short time slice. */
   #lookOn(): void {
     const until = systemNow().monotonicMs + BORDER.lookMs;
     while (this.#border.touchedCount > 0 && systemNow().monotonicMs < until) this.#step({ kind: "look" });
@@ -217,7 +238,10 @@ export class BorderDriver {
     return { kind: "index", rows: await this.#globals.readIndex(asked.to, asked.parts) };
   }
 
-  /** Passes the result of a request back to the border. Requests of a replaced region are not sent. */
+  /**
+   * Sends a request to a router, and feeds the result back into the state machine. While this agent is backing off
+   * because a restore has replaced its generation, the request fails without being sent.
+   */
   #answered<T>(
     request: () => Promise<T>,
     onAnswer: (answer: T) => BorderInput | undefined,
@@ -230,11 +254,10 @@ export class BorderDriver {
       return onFailure;
     };
     const isHeld = this.#replaced.isHeld(systemNow().monotonicMs);
-    void (isHeld ? Promise.resolve(onFailure) : this.#beforeRequest().then(request).then(onAnswer, failed)).then(
-      (input) => {
-        if (input !== undefined) this.#step(input);
-      },
-    );
+    const result = isHeld ? Promise.resolve(onFailure) : this.#beforeRequest().then(request).then(onAnswer, failed);
+    void result.then((input) => {
+      if (input !== undefined) this.#step(input);
+    });
   }
 
   #complain(thrown: unknown, complaint: string): void {
@@ -257,7 +280,10 @@ export class BorderDriver {
   }
 }
 
-/** Their rows say who belongs to the region, and what an app is. */
+/**
+ * The tables that define the region's members and what counts as an app. A change to either may change which agent
+ * publishes.
+ */
 const ROLE_TABLES = new Set(["_patina_members", SCHEMAS_TABLE_NAME]);
 
 type AgentEvent = Parameters<Parameters<Daemon["onEvent"]>[0]>[0];

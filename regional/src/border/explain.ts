@@ -1,4 +1,8 @@
-/** What this agent knows about an app, and how reliable that is, for `patina apps explain`. */
+/**
+ * Builds a region's part of `patina apps explain`. The response says which of an app's machines are unhealthy and why,
+ * and what this agent publishes for the app. It also describes the agent's own replica (gaps, quarantined changes and
+ * reachable peers), so that the operator can tell how reliable the response is.
+ */
 import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import {
@@ -28,10 +32,11 @@ export interface ExplainParts {
   readonly endpointRules: EndpointRules;
 }
 
-/** Machines that are examined, started ones first. */
+/** The most machines that are examined. Started machines are read first. */
 const EXAMINED_MAX = 10_000;
+/** The most unhealthy machines that the response lists individually. */
 const NAMED_MAX = 100;
-/** An invalid address may have any length. */
+/** Addresses are truncated to this length, because an invalid address can be arbitrarily long. */
 const ADDRESS_CHARS_MAX = 260;
 
 export function explainApp(
@@ -90,7 +95,10 @@ export function explainApp(
   };
 }
 
-/** The leases of these machines' workers. Pods have no worker, and their leases belong to their Kubernetes cluster. */
+/**
+ * Lists the leases held on these machines' workers. Pods have no worker, so their leases belong to their Kubernetes
+ * cluster.
+ */
 function leasesOf(
   machines: readonly ListedMachine[],
   vouching: Vouching,

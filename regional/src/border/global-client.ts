@@ -1,6 +1,7 @@
 /**
- * Talks to the global agents for the border: sends rows and heartbeats, and reads the region's part of the index. Each method
- * throws the global agent's error, and `agent-unreachable` after a timeout.
+ * The HTTP client with which a region's publisher talks to the routers (the global agents). It sends the region's index
+ * rows and heartbeats, and reads the region's part of the index back so that the publisher can audit it. Each method
+ * throws the router's error, or `agent-unreachable` after a timeout.
  */
 import { PatinaClient, type Sign } from "@patina/api";
 import { type IndexParts, must } from "@patina/base";
@@ -11,7 +12,10 @@ import type { RevokedHosts } from "./revoked-hosts.js";
 import { BORDER } from "../tier.js";
 
 export interface GlobalClientOptions {
-  /** In the region's order of preference. `to` in the methods below is an index into this list. */
+  /**
+   * The routers' URLs, in the region's order of preference. The parameter `to` of the client's methods is an index into
+   * this list.
+   */
   readonly apis: () => readonly string[];
   readonly region: string;
   readonly generation: number;
@@ -19,16 +23,19 @@ export interface GlobalClientOptions {
   readonly location: { readonly lat: number; readonly lon: number } | undefined;
   readonly sign: Sign;
   readonly revokedHosts: RevokedHosts;
-  /** A router has accepted a heartbeat, and so the time of its signature. */
+  /**
+   * Called when a router has accepted a heartbeat. The router checks the signature's time, so this also confirms the
+   * agent's clock.
+   */
   readonly onAccepted: () => void;
 }
 
 type IndexPage = Answer<typeof API.listPlacements>;
 
-/** A removed row has no class. */
+/** An index row as a router sends it. The row of a withdrawn app has no class. */
 type WireRow = NonNullable<IndexPage["withdrawn"]>[number] & { readonly class?: string };
 
-/** The usual sizes of answers, for their deadlines. */
+/** Typical response sizes, from which the requests' timeouts are computed. */
 const BYTES = { sum: 16, pageOfParts: 50_000 } as const;
 
 export class GlobalClient {
@@ -57,7 +64,10 @@ export class GlobalClient {
     void this.#options.revokedHosts.compare(client.url, revoked);
   }
 
-  /** The region's last heartbeat at the global tier, if it is of this generation or a newer one. */
+  /**
+   * Reads the age and the sender of the region's last heartbeat. Undefined if the router has none from this generation
+   * or a newer one.
+   */
   async readStanding(to: number): Promise<PublishedHeartbeat | undefined> {
     const { region, generation } = this.#options;
     const { regions } = await this.#client(to).call(API.listRegions);
@@ -66,12 +76,15 @@ export class GlobalClient {
     return { ageMs: known.ageMs, by: known.apis[0] ?? "" };
   }
 
+  /** Reads the checksums of the region's index rows, divided into `count` parts. */
   async readSums(to: number, count: number): Promise<IndexSums> {
     const query = { region: this.#options.region, count };
     return this.#client(to, count * BYTES.sum).call(API.sumPlacements, { query });
   }
 
-  /** Reads page by page. Rows that change meanwhile may appear in their old or new state. */
+  /**
+   * Reads the wanted parts of the index, page by page. Rows that change meanwhile may appear in their old or new state.
+   */
   async readIndex(to: number, { count, wanted }: IndexParts): Promise<IndexedRow[]> {
     const client = this.#client(to, BYTES.pageOfParts);
     const asked = { region: this.#options.region, count, wanted: wanted.join(".") };
@@ -84,7 +97,7 @@ export class GlobalClient {
     }
   }
 
-  /** `bytes`: how much the request and its answer may carry. */
+  /** Creates a client whose timeout leaves time to transfer `bytes` over a slow network. */
   #client(to: number, bytes = 0): PatinaClient {
     const { apis, sign } = this.#options;
     const timeoutMs = BORDER.answerMs + Math.ceil((1000 * bytes) / BORDER.slowestBytesPerSecond);

@@ -1,13 +1,22 @@
 /**
- * Pauses a border after the global tier reports that a newer generation publishes for its region. Its rows will be refused
- * until an operator restarts the agent, so it retries rarely, in case the report was a mistake.
+ * Pauses a region's publisher when the routers report that a newer generation is publishing for the region. This
+ * happens to an agent that has missed a restore, since each restore starts a new generation. The routers will reject
+ * its rows until an operator restarts it, so it retries only rarely, in case the report was a mistake.
  */
 import { AppError } from "@patina/base";
 
-/** Rare enough to cost nothing, and soon enough after a mistake was corrected. */
+/**
+ * The length of the pause. One request a minute costs nothing, and publishing still resumes soon after a mistake is
+ * corrected.
+ */
 export const ASK_AGAIN_MS = 60_000;
 
-/** `known`: already reported, by a request sent at the same time. */
+/**
+ * Why a request failed:
+ * - `replaced`: a newer generation is publishing, and a pause has just begun.
+ * - `known`: the same, but a concurrent request has already begun the pause.
+ * - `other`: any other error.
+ */
 export type Verdict = "replaced" | "known" | "other";
 
 export class Replaced {

@@ -1,4 +1,8 @@
-/** Exchanges revoked hosts with the routers, so that each tier refuses those of the other one. */
+/**
+ * Exchanges lists of revoked hosts between a region and the routers, so that each tier also rejects the hosts that the
+ * other tier has revoked. A router includes a digest of its list in each heartbeat response. The region's publisher
+ * passes the digest to `compare`, which exchanges the full lists only if the digests differ.
+ */
 import { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
@@ -8,15 +12,22 @@ import { BORDER } from "../tier.js";
 
 export class RevokedHosts {
   readonly #daemon: Daemon;
-  /** Both digests at the last exchange. They stay different if an operator has revoked a host in one tier only. */
+  /**
+   * Both digests at the last exchange. They stay different if an operator has revoked a host in one tier only, and
+   * without this field every heartbeat would then repeat the exchange.
+   */
   #exchanged = "";
+  /** The last error message, kept so that a repeated error is logged only once. */
   #problem = "";
 
   constructor(daemon: Daemon) {
     this.#daemon = daemon;
   }
 
-  /** `theirs` is from the answer to a heartbeat; routers of earlier releases send none. The next heartbeat repeats a failed exchange. */
+  /**
+   * Exchanges the lists if the router's digest, `theirs`, differs from this region's. Routers of earlier releases send
+   * no digest. A failed exchange is retried after the next heartbeat.
+   */
   async compare(router: string, theirs: string | undefined): Promise<void> {
     if (theirs === undefined) return;
     const { access, config, log } = this.#daemon;

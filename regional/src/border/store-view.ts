@@ -1,4 +1,8 @@
-/** The border's view of its region, read from this agent's store and membership. */
+/**
+ * Gives the publisher's state machine (`Border`) read access to its region. The state machine decides which agent
+ * publishes the region's apps to the routers, and what it publishes, but does no I/O itself. This adapter answers its
+ * questions from the agent's database and member list.
+ */
 import type { Hlc } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { RegionMember, RegionView } from "@patina/border";
@@ -28,7 +32,10 @@ export class StoreView implements RegionView {
     return this.#daemon.apiUrl;
   }
 
-  /** An agent that gets or stores no changes would freeze its region's part of the index, so it leaves publishing to the others. */
+  /**
+   * Whether this agent's replica is fit to publish from. An agent that cannot receive or save changes would freeze its
+   * region's part of the index, so it leaves publishing to the others.
+   */
   get hasSynced(): boolean {
     const { hasSynced, freshness, store } = this.#daemon;
     if (!hasSynced || freshness.isStuck) return false;
@@ -51,7 +58,11 @@ export class StoreView implements RegionView {
     return this.#daemon.store.members.voters();
   }
 
-  /** Members that have left publishing to the others count as dead here. A stale agent cannot tell whose the fault is. */
+  /**
+   * The region's members. Those whose replication is stuck or stalled are reported as dead, so that the next agent
+   * takes over publishing. If this agent's own replica is stale, it does not blame stalled members, because the fault
+   * may be its own.
+   */
   members(): readonly RegionMember[] {
     const { staleSinceMs, stalled, stuck } = this.#daemon.freshness;
     const aside = new Set([...stuck, ...(staleSinceMs === undefined ? stalled : [])]);
@@ -77,6 +88,7 @@ export class StoreView implements RegionView {
     return this.#daemon.store.highWater();
   }
 
+  /** Whether this agent's replica may be missing changes. */
   hasGaps(): boolean {
     const { store, freshness } = this.#daemon;
     if (freshness.staleSinceMs !== undefined) return true;

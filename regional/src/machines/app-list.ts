@@ -1,10 +1,17 @@
-/** The answer of `GET /v1/apps`. A long list is read in a reader process and passed on in pieces, so that it holds up nothing else. */
+/**
+ * Lists or counts all apps of the region, for `GET /v1/apps` and for other code that needs every app. A short list is
+ * read on the main thread. A long list is read in a separate reader process and arrives in batches, so that it does not
+ * block other requests.
+ */
 import { appNameProblem, asAppError, type SqlValue } from "@patina/base";
 import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type AppPlacement, type Detail, type PlacementClass, placementOf } from "./detail.js";
 
-/** So many apps take a few milliseconds, which is less than waiting for a reader. */
+/**
+ * Up to this many apps are read on the main thread. That takes a few milliseconds, which is less than waiting for a
+ * reader process.
+ */
 const AT_ONCE_MAX = 2000;
 const DEADLINE_MS = 60_000;
 
@@ -17,7 +24,7 @@ export async function appList(daemon: Daemon, detail: Detail): Promise<GivenAnsw
   return new Response(body, { headers: { "content-type": "application/json" } });
 }
 
-/** For `patina status`, which would otherwise fetch megabytes for one number. */
+/** Returns only the number of apps. `patina status` would otherwise fetch megabytes for one number. */
 export async function appCount(daemon: Daemon, detail: Detail): Promise<GivenAnswer<Api["listRegionApps"]>> {
   const { name: region, generation } = daemon.store.cluster;
   let count: number | undefined;
@@ -31,7 +38,10 @@ export async function appCount(daemon: Daemon, detail: Detail): Promise<GivenAns
   return { region, generation, apps: [], count: count ?? detail.apps().length };
 }
 
-/** The items of a JSON list. Undefined if the view fails on a row: `Detail` then knows the last classes. */
+/**
+ * Reads the apps in a reader process, as pieces of the contents of a JSON array. Returns undefined if the SQL view
+ * fails on a row; the caller then uses `AppReader.apps`, which falls back to each app's last known class.
+ */
 async function readElsewhere(daemon: Daemon, sql: string): Promise<Buffer[] | undefined> {
   const pieces: Buffer[] = [];
   try {
@@ -62,7 +72,7 @@ export async function appClasses(daemon: Daemon, detail: Detail): Promise<Map<st
   return classes;
 }
 
-/** Every app that a row names, whatever the view returns. */
+/** Lists every app that appears in a row, even if the view `app_placement` omits it. */
 export async function appNames(daemon: Daemon, detail: Detail): Promise<string[]> {
   if (!detail.hasMoreAppsThan(AT_ONCE_MAX)) return detail.named();
   const names: string[] = [];
@@ -72,6 +82,7 @@ export async function appNames(daemon: Daemon, detail: Detail): Promise<string[]
   return names;
 }
 
+/** Runs a query in a reader process, and parses its lines of JSON into batches of rows. */
 async function* batchesOf(daemon: Daemon, sql: string): AsyncGenerator<SqlValue[][], void, void> {
   for await (const lines of (await daemon.query(sql, DEADLINE_MS)).batches) {
     const events = JSON.parse(`[${lines.trimEnd().replaceAll("\n", ",")}]`) as { row: [number, SqlValue[]] }[];

@@ -1,16 +1,29 @@
-/** One app's rows in memory. They are read within a limit of bytes, and afterwards only changed rows are read again. */
+/**
+ * Holds one app's machine rows in memory for `RowCache`, so that only the changed rows have to be read again after a
+ * write.
+ *
+ * Memory is limited. Each app has a free allowance, and any bytes beyond it come out of a budget that all apps share.
+ * If an app's rows do not fit, they are read again without their long values ("shortened"). Rows that still do not fit
+ * are left out, and only counted.
+ */
 import { type SqlValue, valueToJson } from "@patina/base";
 import { quoteName, type SqliteStore } from "@patina/database";
 import { appCondition, bytesOf, type Group, groupsOf, type Instance, isStarted, STATE } from "./instances.js";
 
-/** Of one app. Beyond these, its rows are counted and left out. */
+/** The limits for one app. Rows beyond them are counted, but left out. */
 const ROWS_MAX = 50_000;
 const APP_BYTES_MAX = 24 << 20;
-/** What every app may have. Its bytes beyond this come out of the room that all apps share. */
+/** The free allowance, per app and per row. Only bytes beyond it are charged to the shared budget. */
 const FREE_BYTES = { app: 16 << 10, row: 2 << 10 };
-/** A shortened row lacks longer values. A list needs the key and the tags, so those may be longer. */
+/**
+ * In a shortened row, longer values become NULL. Endpoint lists need the key and the tags, so those columns have the
+ * higher limit.
+ */
 const SHORT_BYTES = { usual: 300, needed: 16 << 10 };
-/** Destroyed machines only fill a list up to this length. They are history, so none counts as left out. */
+/**
+ * Destroyed machines are listed only while the list is shorter than this. They are merely history, so omitted ones do
+ * not count as left out.
+ */
 const WITH_DESTROYED_MAX = 1000;
 const DESTROYED = "destroyed";
 
@@ -22,17 +35,21 @@ interface Kept {
 }
 
 export interface Listed {
-  /** Started ones first. */
+  /** The app's machines, with the started ones first. */
   readonly machines: readonly Instance[];
+  /** How many machines did not fit. */
   readonly leftOut: number;
 }
 
 export class AppRows {
-  /** Its rows lack their long values, since they would not fit otherwise. */
+  /** True if the rows lack their long values, because they would not fit otherwise. */
   isShortened = false;
-  /** Some rows did not fit even so. */
+  /** True if some rows did not fit even after shortening. */
   isPartial = false;
-  /** The room that it had, if whole rows were too large for that, and not for the limits of one app. */
+  /**
+   * The budget that was too small for the full rows. Undefined if they fitted, or if they exceeded the limits for one
+   * app, where a larger budget would not help.
+   */
   readonly lackedRoom: number | undefined;
   bytes = 0;
   readonly #store: Store;
@@ -42,7 +59,7 @@ export class AppRows {
   #destroyed = 0;
   #listed: Listed | undefined;
 
-  /** `room` is how many bytes it may have beyond its free ones. */
+  /** Reads the app's rows. `budget` is how many bytes they may use beyond the free allowance. */
   constructor(store: Store, app: string, room: number) {
     this.#store = store;
     this.#app = app;
@@ -58,12 +75,12 @@ export class AppRows {
     return this.#kept.size;
   }
 
-  /** Its bytes beyond the free ones. */
+  /** The bytes that this app uses beyond its free allowance. */
   get excess(): number {
     return Math.max(0, this.bytes - FREE_BYTES.app - this.#kept.size * FREE_BYTES.row);
   }
 
-  /** The same objects until a row changes. */
+  /** The rows as a list. The same objects are returned until a row changes. */
   get listed(): Listed {
     if (this.#listed !== undefined) return this.#listed;
     const [started, others]: [Instance[], Instance[]] = [[], []];
@@ -76,7 +93,10 @@ export class AppRows {
     return (this.#listed = { machines: started.concat(others), leftOut });
   }
 
-  /** Reads one row again. False if whole rows no longer fit: then the app has to be read anew. */
+  /**
+   * Reads one changed row again. Returns false if the full rows no longer fit, in which case the caller must read the
+   * whole app again.
+   */
   update(table: string, key: readonly SqlValue[], room: number): boolean {
     const group = this.#groups.find((it) => it.table === table);
     if (group === undefined) return true;
@@ -90,7 +110,7 @@ export class AppRows {
     return this.isShortened;
   }
 
-  /** False if it has stopped at a limit. */
+  /** Reads all rows of the app. Returns false if it had to stop at a limit. */
   #readAll(room: number): boolean {
     for (const group of this.#groups) {
       const sql = `${this.#select(group)} AND ${group.where}`;
@@ -100,13 +120,18 @@ export class AppRows {
         if (!this.#add(group, values, room)) return false;
         if (isFull()) break;
       }
-      for (const values of isFull() ? this.#store.rows(`${sql} AND ${STATE} IS NOT '${DESTROYED}'`, [this.#app]) : [])
+      if (!isFull()) continue;
+      // No more destroyed machines are wanted, so let SQLite skip them while reading the rest of the group.
+      for (const values of this.#store.rows(`${sql} AND ${STATE} IS NOT '${DESTROYED}'`, [this.#app]))
         if (!this.#add(group, values, room)) return false;
     }
     return true;
   }
 
-  /** SQLite knows the length of a value without reading it. */
+  /**
+   * Builds a query for a row's columns, followed by its key. Shortening is cheap in SQL, because SQLite knows a value's
+   * length without reading the value.
+   */
   #select(group: Group): string {
     const short = (name: string): string => {
       const isNeeded = group.key.includes(name) || ["id", "tags"].includes(name);
@@ -116,7 +141,7 @@ export class AppRows {
     return `SELECT ${this.isShortened ? group.columns.map(short).join() : "*"}, ${keys} ${appCondition(this.#store, group.table)}`;
   }
 
-  /** False if the row does not fit. An earlier state of it is then gone, too. */
+  /** Adds or replaces a row. Returns false if it does not fit, in which case its previous version is removed too. */
   #add({ table, columns }: Group, values: readonly SqlValue[], room: number): boolean {
     const id = idOf(table, values.slice(columns.length));
     const row: Record<string, unknown> = {};
@@ -128,7 +153,7 @@ export class AppRows {
     return false;
   }
 
-  /** A row that changes keeps its place. */
+  /** Sets or deletes a row, and updates the totals. A changed row keeps its position in the map. */
   #set(id: string, kept: Kept | undefined): void {
     const before = this.#kept.get(id);
     this.bytes += (kept?.bytes ?? 0) - (before?.bytes ?? 0);
@@ -146,7 +171,9 @@ export class AppRows {
   }
 }
 
-/** A key of one text is by far the most usual. */
+/**
+ * Builds a map key that identifies a row. A primary key of one string is by far the most common, so it has a fast path.
+ */
 export function idOf(table: string, key: readonly SqlValue[]): string {
   const [first] = key;
   if (key.length === 1 && typeof first === "string") return `${table}\0${first}`;

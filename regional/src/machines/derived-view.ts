@@ -1,7 +1,14 @@
-/** The query that stands for the view of a region's apps in a schema that has none. */
+/**
+ * Generates a substitute for the SQL view `app_placement`, for user schemas that do not define one. The view tells the
+ * publisher which apps the region has. It gives each app a class: `serving` if the app has a started machine, and
+ * otherwise `standby`.
+ */
 import { quoteName, type SqliteStore } from "@patina/database";
 
-/** Has the meaning of the default schema's view, over all tables of machines. Undefined if there is no such table. */
+/**
+ * Returns a query that works like the default schema's view, over all machine tables. Undefined if the schema has no
+ * machine table.
+ */
 export function derivedView(store: Pick<SqliteStore, "apps" | "columns">): string | undefined {
   const tables = store.apps.machineTables();
   if (tables.length === 0) return undefined;
@@ -10,7 +17,8 @@ export function derivedView(store: Pick<SqliteStore, "apps" | "columns">): strin
   const withState = tables.filter((table) => has(table, "state"));
   const rows = tables.map((table) => {
     const app = quoteName(store.apps.column(table) ?? "app");
-    // Beside a table of machines, one without states and addresses has things like volumes, which must not attract traffic.
+    // Rows without a `state` column normally count as started. But if other tables have states and this one has no
+    // addresses either, it holds things such as volumes, which must not attract traffic.
     const assumed = withState.length === 0 || has(table, "address") ? "'started'" : "'stopped'";
     const state = withState.includes(table) ? "state" : assumed;
     return `SELECT ${app} AS app, ${state} IS 'started' AS serves FROM ${quoteName(table)}

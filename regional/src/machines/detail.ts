@@ -1,4 +1,9 @@
-/** Reads apps from the region's tables for the border and the API: their classes, machines, and high-water marks. */
+/**
+ * Reads which apps the region has, for the publisher and the API. The source is the SQL view `app_placement`, which
+ * gives each app a class: `serving` if it has a started machine, and otherwise `standby`. If the schema has no such
+ * view, an equivalent query is derived from its tables. This file also reads an app's high-water mark, which is the
+ * latest timestamp of its rows.
+ */
 import { AppError, type Hlc, type SqlValue } from "@patina/base";
 import { quoteName, sqlError, type SqliteStore } from "@patina/database";
 import { hasMovedLately } from "../moves/notes.js";
@@ -13,15 +18,17 @@ export interface AppPlacement {
   readonly class: PlacementClass;
 }
 
-/** The last readable class of an app; undefined if there was none. */
+/** Returns the class that an app had when it was last readable, or undefined if it never was. */
 export type LastClass = (app: string) => PlacementClass | undefined;
 
-/** Users define the view, so it may fail on some rows. Then an app keeps its last class. */
+/**
+ * Reads apps from the view. Users can define the view, so it may fail on some rows; the app then keeps its last class.
+ */
 export class Detail {
   readonly #store: SqliteStore;
   readonly #lastClass: LastClass;
   readonly #definition: ViewDefinition;
-  /** Every changed app asks for it. */
+  /** Caches `#source` for the current schema, because it is needed for every changed app. */
   #view: { readonly schema: string; readonly source: string | undefined } | undefined;
 
   constructor(store: SqliteStore, lastClass: LastClass = () => undefined) {
@@ -30,7 +37,10 @@ export class Detail {
     this.#definition = new ViewDefinition(store);
   }
 
-  /** The schema's view or the derived one, for a FROM clause. Undefined if the schema has no apps; a later one may. */
+  /**
+   * The schema's view or the derived query, for use in a FROM clause. Undefined while the schema has no machine tables
+   * and no view.
+   */
   get #source(): string | undefined {
     const schema = this.#store.schemas.sql;
     if (this.#view?.schema !== schema) {
@@ -42,7 +52,7 @@ export class Detail {
     return this.#view.source;
   }
 
-  /** Why the schema lets the region publish no app at all; undefined if it can. */
+  /** Explains why the schema prevents the region from publishing any app. Undefined if the schema is fine. */
   get schemaFault(): string | undefined {
     if (this.#store.apps.tables().length === 0)
       return `this region publishes no apps, because no table of its schema has the comment \`-- @app COLUMN\`: add it with \`patina schema apply FILE --region ${this.#store.cluster.name}\``;
@@ -50,7 +60,10 @@ export class Detail {
     return `this region publishes no apps, because the view ${PLACEMENT_VIEW} does not give the columns app and class: correct or remove it with \`patina schema apply FILE --region ${this.#store.cluster.name}\``;
   }
 
-  /** Names the tables whose machines have addresses, and which the schema's own view does not read. Undefined without any. */
+  /**
+   * Returns a warning about tables whose machines have addresses, but which the schema's own view does not read.
+   * Undefined if there are none.
+   */
   unpublishedTables(addressColumn: string): string | undefined {
     if (this.#source !== PLACEMENT_VIEW) return undefined;
     const hasAddress = (table: string): boolean =>
@@ -65,14 +78,18 @@ export class Detail {
   }
 
   /**
-   * Changes when the view, or a column that it uses, changes. A region without apps still announces itself, or `patina status` would not
-   * find it. Undefined if only this member has none, because it lacks the cluster's schema: it would withdraw the apps of the others.
+   * A number that changes whenever the view, or a column that it uses, changes. The publisher then re-examines all
+   * apps.
+   *
+   * It is 0 if the schema defines no apps: such a region must still send heartbeats, or `patina status` would not find
+   * it. It is undefined if this agent has no view only because it has not adopted the cluster's schema. The agent must
+   * then not publish, because it would withdraw the apps that the other agents have.
    */
   get definition(): number | undefined {
     return this.#definition.version ?? (this.#store.schemas.unadopted === undefined ? 0 : undefined);
   }
 
-  /** Every app named in a row, whatever the view returns. */
+  /** Lists every app that appears in a row, even if the view omits it. */
   named(): string[] {
     return [...new Set(this.nameQueries().flatMap((sql) => this.#store.read(sql).map(([app]) => String(app))))];
   }
@@ -89,7 +106,10 @@ export class Detail {
     return beyond !== "unreadable" && beyond.length > 0;
   }
 
-  /** Without apps that were never readable. */
+  /**
+   * Lists all apps with their classes. If the view fails, it uses the last known classes, and omits apps that were
+   * never readable.
+   */
   apps(): AppPlacement[] {
     const rows = this.#readView(this.allAppsQuery);
     if (rows !== "unreadable") return rows.map(placementOf);
@@ -102,7 +122,8 @@ export class Detail {
   /** Undefined if the app is absent. Throws `not-ready` if its class was never readable. */
   app(app: string): AppPlacement | undefined {
     const read = this.classOf(app);
-    // Readers learn from this region where a machine went, until the other region's answers have reached them.
+    // After an app's last machine has moved away, keep the app for a while. Subscribers then learn from this region
+    // where the machine went, until the other region's update reaches them.
     if (read === undefined) return hasMovedLately(this.#store, app) ? { app, class: "standby" } : undefined;
     const known = read === "unreadable" ? this.#lastClass(app) : read;
     if (known !== undefined) return { app, class: known };
@@ -114,7 +135,8 @@ export class Detail {
   classOf(app: string): PlacementClass | "unreadable" | undefined {
     const read = (name: SqlValue) => this.#readView(`SELECT class FROM ${this.#source} WHERE app = ? LIMIT 1`, [name]);
     const asText = read(app);
-    // A union of tables compares a column of numbers with text without converting either.
+    // Retry a numeric name as a number, because in a UNION SQLite compares a numeric column with text without
+    // converting either.
     const rows = asText.length === 0 && /^(0|[1-9]\d{0,17})$/.test(app) ? read(BigInt(app)) : asText;
     if (rows === "unreadable") return rows;
     const [row] = rows;
@@ -131,7 +153,9 @@ export class Detail {
     }
   }
 
-  /** The highest stamp of the app's rows, including deleted ones. Equal data gives the same number on every agent. */
+  /**
+   * The latest timestamp of the app's rows, including deleted rows. Agents with the same data compute the same value.
+   */
   highWater(app: string): Hlc {
     let high = 0n;
     for (const table of this.#store.apps.tables()) {

@@ -1,17 +1,26 @@
-/** Finds the machines that have a running worker's name, but came from a host of that name which is gone. They wait, and get no traffic. */
+/**
+ * Finds the machines that were left behind when a new host took over a worker name. For example, if `iad-2` is replaced
+ * by a new host with the same name, the old host's rows still say `iad-2`, but those machines are probably gone. Such
+ * "waiting" machines get no traffic until the new host writes or adopts their rows.
+ */
 import { areAutoRemoved, areGivenUp, holderAt, previousHolder } from "@patina/endpoints";
 import type { WorkerRow } from "@patina/database";
 import type { HostAgent } from "./host-agent.js";
 import type { Workers } from "./workers.js";
 
 export interface WaitingMachine {
-  /** As in a list of endpoints. */
+  /** The machine's id, as endpoint lists show it. */
   readonly id: string;
-  /** The region has removed every host that it may be meant for, and will drop the row by itself. */
+  /**
+   * True if every host that the row may belong to has been removed, so that the automatic removal will delete the row.
+   */
   readonly isAutoRemoved: boolean;
 }
 
-/** A host that is gone writes nothing more, so only an agent that catches up gains such rows. */
+/**
+ * How long a result is cached. A former host writes nothing more, so new waiting rows appear only while this agent is
+ * catching up.
+ */
 const READ_AGAIN_MS = 30_000;
 
 type Inputs = Pick<HostAgent, "store" | "onEvent" | "hasSynced" | "now">;
@@ -20,9 +29,9 @@ export class FormerHosts {
   readonly #daemon: Inputs;
   readonly #workers: Workers;
   readonly #addressColumn: string;
-  /** Only for names that several hosts have had. */
+  /** The cached waiting machines by worker. Only names that several hosts have used have an entry. */
   readonly #known = new Map<string, { readonly atMs: number; readonly machines: readonly WaitingMachine[] }>();
-  /** By worker, the apps of its waiting machines. */
+  /** The apps of each worker's waiting machines. A change to one of these apps invalidates the worker's cache entry. */
   readonly #apps = new Map<string, ReadonlySet<string | undefined>>();
 
   constructor(daemon: Inputs, workers: Workers, addressColumn: string) {
@@ -36,7 +45,7 @@ export class FormerHosts {
     });
   }
 
-  /** Call it when the worker's hosts or orders have changed. */
+  /** Invalidates the cache for a worker. Call it when the worker's hosts or administrative state have changed. */
   forget(worker: string): void {
     this.#known.delete(worker);
     this.#apps.delete(worker);
@@ -54,7 +63,10 @@ export class FormerHosts {
     return machines;
   }
 
-  /** The rows that `status` names, and those of the host that had the name last, which may have been removed while it was re-imaged. */
+  /**
+   * The rows that `workers resume --adopt` takes over: those that `status` reports as waiting, and those of the name's
+   * previous holder. That host may have been removed automatically while it was being re-imaged.
+   */
   adoptable(worker: string): WorkerRow[] {
     const hosts = this.#daemon.store.workerRows.hosts(worker);
     const previous = previousHolder(hosts)?.nodes ?? [];
@@ -65,7 +77,10 @@ export class FormerHosts {
     );
   }
 
-  /** The ids of the machines with this agent's worker's name that came from other hosts, running or not. */
+  /**
+   * The ids of the machines that have this agent's worker name, but came from other hosts, whether or not those are
+   * running.
+   */
   ofNamesakes(): string[] {
     const { store } = this.#daemon;
     const { node, worker } = store.owners.self;
@@ -75,11 +90,16 @@ export class FormerHosts {
     );
   }
 
+  /** The worker's rows that came from a host which gets no traffic. */
   #rowsOf(worker: string): WorkerRow[] {
     const all = this.#daemon.store.workerRows.of(worker);
     return all.filter(({ nodes }) => !nodes.some((node) => this.#workers.vouches(node)));
   }
 
+  /**
+   * Whether an automatic removal is going to delete the row. `claimants` are the nodes of all hosts that the row may
+   * belong to.
+   */
   #awaitsDrop(worker: string, { nodes, claimants }: WorkerRow): boolean {
     const orders = this.#daemon.store.orders.of(worker);
     return areAutoRemoved(orders, nodes) && areGivenUp(orders, claimants);

@@ -1,7 +1,12 @@
-/** What the life cycle of hosts needs of the world. A daemon and its routers give it, and so does the simulator. */
+/**
+ * The interfaces through which the code that tracks hosts (`WorkerParts` and its components) reaches the outside world.
+ * In production they are implemented by the daemon, `RegionFinder` and a file on disk. The simulator supplies its own
+ * implementations, so that it can run the same code in virtual time.
+ */
 import type { Daemon } from "@patina/daemon";
 import type { Roll } from "@patina/endpoints";
 
+/** The parts of the daemon that are needed to track hosts. */
 export interface HostAgent extends Pick<
   Daemon,
   | "deadAtLastStop"
@@ -26,15 +31,21 @@ export interface HostAgent extends Pick<
   readonly log: Pick<Daemon["log"], "debug" | "info" | "warn">;
 }
 
-/** The routers see both sides of a cut. Their word is never recorded: each call asks them again, and gives their latest answer. */
+/**
+ * What the routers report about this region. They can see both sides of a network partition, which an agent cannot.
+ * Their reports are never written to the database: each call returns the latest response, and schedules a new request.
+ */
 export interface Witness {
-  /** Whether no other side of this region publishes. */
+  /** Whether the routers confirm that no other side of a partition is publishing for this region. */
   isUndivided(): boolean;
-  /** The agents of this region that they hear. Undefined without an answer. */
+  /**
+   * The roll call: the agents of this region that have contacted a router recently. Undefined if no router has
+   * responded.
+   */
   roll(): Roll | undefined;
 }
 
-/** The nodes that this agent has found silent for sure, over its restarts. */
+/** Saves the nodes that this agent knows to be definitely down, so that it remembers them after a restart. */
 export interface SilentNodes {
   read(): readonly string[];
   keep(nodes: readonly string[]): void;

@@ -1,6 +1,8 @@
 /**
- * Lists an app's machines in pages. Started ones come first, so that a thousand destroyed machines never hide the one that serves. A page
- * says how many machines it left out.
+ * Reads an app's machines (instances) from the database in pages, for `/v1/apps/:app/instances` and other callers.
+ * Started machines come first, so that a thousand destroyed machines never hide the one that is serving. To get this
+ * order, each machine table is split into two groups, started and other rows, which are read in turn. Each page says
+ * how many machines follow it, and has a token for the next page.
  */
 import { AppError, sizeOfValue, type SqlValue, valueToJson } from "@patina/base";
 import { decodeKey, encodeKey, quoteName, type SqliteStore } from "@patina/database";
@@ -9,20 +11,20 @@ export type Instance = Readonly<Record<string, unknown>>;
 
 export interface InstancePage {
   readonly machines: readonly Instance[];
-  /** Machines after this page. */
+  /** The number of machines after this page. */
   readonly leftOut: number;
   /** Where the next page begins; undefined after the last one. */
   readonly next: string | undefined;
 }
 
-/** By this column, and this value, a machine counts as started. A table without the column has one group. */
+/** A machine counts as started if this column has the value `STARTED`, or if its table has no such column. */
 export const STATE = "state";
 const STARTED = "started";
-/** With a bare parameter as its limit, SQLite compiles a statement again for every run. */
+/** The `+ 0` matters: with a bare parameter as the limit, SQLite recompiles the statement on every run. */
 const LIMIT = "LIMIT ? + 0";
-/** A page ends with the row that exceeds this. */
+/** A page ends with the first row that takes it to this size. */
 const PAGE_BYTES_MAX = 8 << 20;
-/** Up to this length, a text is not searched for characters that JSON makes longer. */
+/** When estimating sizes, strings up to this length are not checked for characters that JSON has to escape. */
 const PLAIN_CHARS = 64;
 
 /** Rows of one table that are listed together, in the order of their keys. */
@@ -40,6 +42,7 @@ interface Place {
   readonly key: readonly SqlValue[];
 }
 
+/** Reads one page of at most `limit` machines. `after` is the `next` token of the previous page. */
 export function listInstances(store: SqliteStore, app: string, limit: number, after?: string): InstancePage {
   const groups = groupsOf(store);
   let place: Place = after === undefined ? { group: 0, key: [] } : placeIn(after, groups.length);
@@ -58,8 +61,9 @@ export function listInstances(store: SqliteStore, app: string, limit: number, af
 }
 
 /**
- * All machines of an app, in no order, and in at least one page. The keys are read once, whereas each page of `listInstances` sorts and counts
- * all that follow it. A machine that is added between two pages is left out.
+ * Yields all machines of an app in no particular order, in at least one page. It reads the keys only once, which is
+ * cheaper than `listInstances`, where each page sorts and counts all remaining rows. A machine that is added between
+ * two pages is left out.
  */
 export function* scanInstances(store: SqliteStore, app: string, pageRows: number): Generator<Instance[]> {
   let page: Instance[] = [];
@@ -91,7 +95,10 @@ export function isStarted(row: Instance): boolean {
   return !(STATE in row) || row[STATE] === STARTED;
 }
 
-/** About the bytes of a row in memory or as JSON, whichever is more. There a blob is a list of numbers. */
+/**
+ * Estimates a row's size in memory or as JSON, whichever is larger. A blob counts eightfold, because it becomes an
+ * array of numbers.
+ */
 export function bytesOf(values: readonly SqlValue[]): number {
   return values.reduce<number>((sum, value) => {
     if (typeof value === "string" && value.length > PLAIN_CHARS) return sum + 16 + JSON.stringify(value).length;
@@ -99,12 +106,12 @@ export function bytesOf(values: readonly SqlValue[]): number {
   }, 0);
 }
 
-/** Selects the app's rows of a table, with the app as its parameter. */
+/** The FROM and WHERE clauses that select an app's rows in a table. The app's name is the only parameter. */
 export function appCondition(store: Pick<SqliteStore, "apps">, table: string): string {
   return `FROM ${quoteName(table)} WHERE ${quoteName(store.apps.column(table) ?? "app")} = ?`;
 }
 
-/** The started machines of all tables, then the others. */
+/** The groups in listing order: first the started machines of all tables, then the other machines. */
 export function groupsOf(store: Pick<SqliteStore, "apps" | "columns">): Group[] {
   const tables = store.apps
     .machineTables()
@@ -119,7 +126,10 @@ export function groupsOf(store: Pick<SqliteStore, "apps" | "columns">): Group[] 
   ];
 }
 
-/** `lastKey` is undefined if no further row follows. Sorting is needed only if one does, and most apps fit into a page. */
+/**
+ * Reads a group's rows after the key `from`. `lastKey` is undefined if no rows remain. Most apps fit into one page, so
+ * it first reads without sorting, and sorts only if the page overflows.
+ */
 function read(
   store: SqliteStore,
   group: Group,
@@ -175,7 +185,7 @@ function tokenOf({ group, key }: Place): string {
   return Buffer.from(encodeKey([BigInt(group), ...key])).toString("base64url");
 }
 
-/** Throws `bad-request` for a text that is no token. */
+/** Decodes a page token. Throws `bad-request` if it is invalid. */
 function placeIn(token: string, groups: number): Place {
   try {
     const bytes = Buffer.from(token, "base64url");

@@ -1,4 +1,8 @@
-/** Follows the workers that run although their writes do not arrive. Apps with a machine there are as old as those writes may be. */
+/**
+ * Tracks late workers: those that are running, but whose latest writes have not reached this agent. The rows of their
+ * machines may be out of date. `RegionParts` therefore reports such a worker's lag as the age of every app that has a
+ * machine on it.
+ */
 import type { Daemon } from "@patina/daemon";
 import type { MachineRow } from "@patina/endpoints";
 import { msSince } from "./staleness.js";
@@ -9,19 +13,20 @@ export interface LateWorkersInputs extends Pick<Daemon, "freshness" | "members">
 
 export class LateWorkers {
   readonly #daemon: LateWorkersInputs;
-  /** By worker, the time up to which its writes are here. */
+  /** For each late worker, the monotonic time up to which this agent has all its writes. */
   #late: ReadonlyMap<string, number> = new Map();
 
   constructor(daemon: LateWorkersInputs) {
     this.#daemon = daemon;
   }
 
-  /** Call it every second. Returns the workers whose apps have another age now. */
+  /** Updates the set of late workers, and returns the workers whose entry has changed. Call it every second. */
   look(): string[] {
     const { freshness, store } = this.#daemon;
-    // The age of a stale copy covers all apps, and reading most of them again would only add to the load.
+    // If the whole replica is stale, its age already applies to all apps, and reading most of them again would only add
+    // load.
     if (freshness.staleSinceMs !== undefined || freshness.late.size + this.#late.size === 0) return [];
-    // A dead worker's machines are hidden, so its silence ages no list.
+    // A dead worker's machines are not listed, so its missing writes must not increase the age of any list.
     const present = new Set(this.#daemon.members().flatMap(({ nodeId, state }) => (state === "dead" ? [] : nodeId)));
     const [before, late] = [this.#late, new Map<string, number>()];
     for (const [node, atMs] of freshness.late) {
@@ -32,7 +37,10 @@ export class LateWorkers {
     return [...new Set([...before.keys(), ...late.keys()])].filter((it) => before.get(it) !== late.get(it));
   }
 
-  /** The late ones among the machines' workers, which `columns` name, and the age of the latest. */
+  /**
+   * Returns the late workers among those of `machines`, and the largest lag. `columns` are the columns that hold a
+   * worker name.
+   */
   of(machines: readonly MachineRow[], columns: readonly string[]): { workers: string[]; ageMs: number } {
     const workers = [...this.#late.keys()]
       .filter((worker) => machines.some((row) => columns.some((column) => String(row[column]) === worker)))

@@ -1,6 +1,7 @@
 /**
- * An app's machines as this region answers for them: the rows, which of them nothing vouches for, and notes about machines that moved
- * to or from another region.
+ * Queries about machines that the region's routes share. `machinesOf` returns a page of an app's rows, together with
+ * the reasons not to use some of them (such as a dead or drained worker), and notes about machines that have moved
+ * between regions. The other functions relate machines to their workers.
  */
 import { type Moves, WORKER_COLUMN } from "@patina/endpoints";
 import { quoteName, type SqliteStore } from "@patina/database";
@@ -28,7 +29,7 @@ export function machinesOf(
   };
 }
 
-/** Apps with machines on these workers. */
+/** Lists the apps that have machines on any of these workers. */
 export function appsOn(store: SqliteStore, workers: readonly string[]): string[] {
   const marks = workers.map(() => "?").join(", ");
   const apps = store.apps.machineTables().flatMap((table) => {
@@ -41,6 +42,7 @@ export function appsOn(store: SqliteStore, workers: readonly string[]): string[]
   return [...new Set(apps)];
 }
 
+/** The names of the columns that hold a machine's worker, across all machine tables. */
 export function workerColumns(store: SqliteStore): string[] {
   return [...new Set(store.apps.machineTables().flatMap((table) => workerColumn(store, table) ?? []))];
 }

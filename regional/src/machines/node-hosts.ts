@@ -1,15 +1,20 @@
-/** Where the workers themselves are, for Consul's clients: a container's address is not its node's. */
+/**
+ * Tracks each worker's own host address, taken from the gossip address of its agent. The Consul API reports a node's
+ * address separately from a service's address, and the two differ when a machine is a container with its own IP
+ * address. `RegionParts` therefore sends these addresses along with an app's machines.
+ */
 import type { Daemon } from "@patina/daemon";
 import { type DownWorkers, type MachineRow, parseAddress } from "@patina/endpoints";
 import { WORKERS_TABLE_NAME } from "@patina/database";
 
 export class NodeHosts {
   readonly #daemon: Pick<Daemon, "members" | "onEvent" | "store">;
+  /** The IP address or host name of each worker, without a port. */
   readonly #hosts = new Map<string, string>();
-  /** Nothing is learned before the first question. */
+  /** Tracking starts only with the first call of `of`. */
   #isAsked = false;
 
-  /** `onChanged` gets a worker that has moved, or is heard of for the first time. */
+  /** `onChanged` is called with a worker whose address has changed, or has become known. */
   constructor(
     daemon: Pick<Daemon, "members" | "onEvent" | "store">,
     ownAddress: string,
@@ -25,7 +30,10 @@ export class NodeHosts {
     });
   }
 
-  /** By worker, for those with a machine at another address. `hosts` has the columns that name workers. */
+  /**
+   * Returns the addresses of the workers that have a machine at a different address from their own, or undefined if
+   * there are none. Only the keys of `hosts` are used, which are the columns that hold a worker name.
+   */
   of(machines: readonly MachineRow[], hosts: DownWorkers, addressColumn: string): Record<string, string> | undefined {
     if (!this.#isAsked) this.#learn(this.#daemon.members());
     this.#isAsked = true;
@@ -39,7 +47,10 @@ export class NodeHosts {
     return found.size === 0 ? undefined : Object.fromEntries(found);
   }
 
-  /** A silent member keeps its worker's address, unless another host has that name. Returns the workers that have changed. */
+  /**
+   * Records the members' addresses, and returns the workers whose address has changed. Only a live member can replace a
+   * known address, so that a dead host does not override the host that has taken over its name.
+   */
   #learn(members: ReturnType<Daemon["members"]>): string[] {
     const [hosts, { workers, owners }] = [this.#hosts, this.#daemon.store];
     return members.flatMap(({ nodeId, address, state }) => {

@@ -1,9 +1,15 @@
-/** Remembers when this agent last wrote each machine. Behind a cut, no other agent can tell a router about those writes. */
+/**
+ * Remembers when this agent last wrote each machine. A worker whose replica is stale reads its own region through a
+ * router. During a network partition, though, the router's list lacks this worker's recent writes, because no other
+ * agent has them. The worker uses this record to decide for which machines its own rows take precedence.
+ */
 import type { Daemon } from "@patina/daemon";
 import { monotonicMs } from "@patina/system";
 import { LRUCache } from "lru-cache";
 
-/** The machines that were written last. Of others, a stale worker takes the region's word. */
+/**
+ * How many recently written machines are remembered. For any other machine, a stale worker trusts the router's list.
+ */
 const MACHINES_MAX = 10_000;
 
 export class OwnWrites {
@@ -23,16 +29,19 @@ export class OwnWrites {
     });
   }
 
-  /** See `OwnRegion.hasWritten`. An agent without a disk still sends what it has, and its last writes may have been replaced since. */
+  /**
+   * Whether this agent has written the machine since its replica became stale (see `OwnRegion.hasWritten`). It is
+   * always false while the disk is unwritable: such an agent still sends its writes to its peers, which may have
+   * overwritten them since.
+   */
   has(app: string, id: string): boolean {
     const { freshness, store } = this.#daemon;
     const { staleSinceMs } = freshness;
     if (staleSinceMs === undefined || store.refusesWrites) return false;
     const atMs = this.#writtenMs.peek(keyOf(app, id));
-    // After a restart behind the cut, only the disk knows.
-    return atMs === undefined
-      ? staleSinceMs <= this.#startMs && store.workerRows.wasWrittenAlone(id)
-      : atMs >= staleSinceMs;
+    if (atMs !== undefined) return atMs >= staleSinceMs;
+    // If the agent has restarted during the partition, only the database knows about its earlier writes.
+    return staleSinceMs <= this.#startMs && store.workerRows.wasWrittenAlone(id);
   }
 }
 

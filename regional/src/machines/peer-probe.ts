@@ -1,11 +1,16 @@
 /**
- * Tells a closed gossip port from a broken network. While a worker takes its region from a router because it hears few of its peers, it
- * tries to connect to their HTTP ports. If any accepts the connection, the worker's proxies can probably reach the region's machines too.
+ * Distinguishes a blocked gossip port from a broken network. A worker that can reach few of its peers by gossip reads
+ * its region's machines through a router, and meanwhile this probe tries to connect to the peers' HTTP ports. If any
+ * peer accepts, the worker's proxies can probably reach the region's machines too. If none does, the worker sends its
+ * clients to other regions.
  */
 import type { Daemon } from "@patina/daemon";
 import { whyUnreachable } from "@patina/system";
 
-/** The peers that are tried at once. The next round begins with the last one that answered, or else with the next ones. */
+/**
+ * How many peers one round tries. The next round begins with the peer that accepted, or with the following peers if
+ * none did.
+ */
 const PEERS_MAX = 8;
 
 export class PeerProbe {
@@ -29,7 +34,7 @@ export class PeerProbe {
     this.#listeners.add(listener);
   }
 
-  /** Call it every second. */
+  /** Starts a round if probing is wanted and no round is in progress. Call it every second. */
   tick(isWanted: boolean): void {
     this.#isWanted = isWanted;
     if (!isWanted) return this.#set(false);
@@ -48,7 +53,8 @@ export class PeerProbe {
     const tries = round.map(async ({ meta }, at) => {
       const { hostname, port, protocol } = new URL(meta.api);
       const failure = await whyUnreachable(`${hostname}:${port || (protocol === "https:" ? "443" : "80")}`);
-      // A refusal does not count, because a firewall in between gives one too.
+      // A refused connection does not prove that the host is reachable, because a firewall in between can refuse it
+      // too.
       if (failure !== undefined) throw new Error(failure);
       return at;
     });

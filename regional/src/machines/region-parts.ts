@@ -1,4 +1,9 @@
-/** An app's state in this region, as links and the worker's own view get it, and the news of its changes. */
+/**
+ * Builds an app's state in this region (a `RegionPart`): its machine rows, the reasons not to use some of them, and the
+ * age of the data. Routers receive this state when they subscribe to the app, and the worker uses it for its own
+ * lookups. The class also notifies its listeners whenever an app's state may have changed, for example after a write or
+ * when a worker goes down.
+ */
 import { appNameProblem, asAppError, type ChangedRow } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { cutMachines, type EndpointRules, type MachineRow } from "@patina/endpoints";
@@ -18,15 +23,15 @@ export interface RegionPartsInputs {
   readonly daemon: Pick<Daemon, "freshness" | "hasSynced" | "members" | "onEvent" | "store">;
   readonly detail: Pick<Detail, "app">;
   readonly vouching: Pick<Vouching, "about" | "onChanged">;
-  /** They decide which machines stay in a list that is too long. */
+  /** The endpoint rules, which decide which machines are kept when a list has to be truncated. */
   readonly rules: EndpointRules;
-  /** What this agent advertises to its region. */
+  /** The gossip address that this agent advertises to its region. */
   readonly ownAddress?: string;
 }
 
-/** Apps that one finding names. */
+/** The most apps that the finding `oversized-apps` lists by name. */
 const NAMED_MAX = 5;
-/** Reading an app beyond the limits takes long. */
+/** Oversized apps are rechecked only every 15 seconds, because reading them is slow. */
 const CHECK_EVERY_LOOKS = 15;
 
 export class RegionParts {
@@ -36,10 +41,14 @@ export class RegionParts {
   readonly #rows: RowCache;
   readonly #late: LateWorkers;
   readonly #nodes: NodeHosts;
-  /** What the apps beyond the limits lacked when they were last read. */
+  /** The apps that exceeded the size limits when they were last read, each with a description of what was omitted. */
   readonly #oversized = new Map<string, string>();
+  /** The oversized apps that may fit by now, and are due for a recheck. */
   readonly #unchecked = new Set<string>();
-  /** No app was read yet. Changed rows are still told, for a router that turns to this agent later. */
+  /**
+   * True until the first app is read. Changed rows are announced even before that, for a router that switches to this
+   * agent later.
+   */
   #isUnread = true;
   #hadSynced = false;
   #looks = 0;
@@ -64,7 +73,7 @@ export class RegionParts {
     });
   }
 
-  /** Which apps are incomplete, for `status`. */
+  /** The text of the finding `oversized-apps`, or undefined if all apps fit. */
   get fault(): string | undefined {
     const named = [...this.#oversized].slice(0, NAMED_MAX).map(([app, lack]) => `${app} (${lack})`);
     if (named.length === 0) return undefined;
@@ -77,7 +86,10 @@ export class RegionParts {
     this.#listeners.add(listener);
   }
 
-  /** False while this agent may lack apps that others of its region have. From the first call on, all changes are told. */
+  /**
+   * False while this agent may lack apps that its peers have. The first call also starts the timer, and the
+   * notifications about changes other than writes.
+   */
   hasSynced(): boolean {
     if (this.#isUnread) {
       this.#isUnread = false;
@@ -86,6 +98,7 @@ export class RegionParts {
       this.#stopLooking = everySeconds(1, () => this.#look());
     }
     return this.#inputs.daemon.hasSynced;
+    /** Reads the app's current state. An error is returned as `failure` rather than thrown. */
   }
 
   replyOf(app: string): AppReply<RegionPart> {
@@ -96,7 +109,10 @@ export class RegionParts {
     }
   }
 
-  /** More than 0 while the agent has not caught up with its region, or with a worker of these machines. */
+  /**
+   * How far out of date these rows may be. It is 0 unless the agent is behind its region, or behind a worker of these
+   * machines.
+   */
   ageMsOf(machines: readonly MachineRow[]): number {
     return this.#ageOf(machines).age_ms ?? 0;
   }
@@ -107,7 +123,7 @@ export class RegionParts {
 
   #ageOf(machines: readonly MachineRow[]): Pick<RegionPart, "age_ms" | "late_workers"> {
     const { daemon } = this.#inputs;
-    this.hasSynced(); // The first call begins the regular looks, which find the late workers.
+    this.hasSynced(); // The first call starts the timer, which finds the late workers.
     const [behindMs, late] = [ageMsOf(daemon), this.#late.of(machines, workerColumns(daemon.store))];
     if (behindMs > 0) return { age_ms: Math.max(behindMs, late.ageMs) };
     return late.ageMs > 0 ? { age_ms: late.ageMs, late_workers: late.workers } : {};
@@ -122,10 +138,14 @@ export class RegionParts {
         this.#rows.note(app, row);
       }
     }
-    const isOfSchema = rows.some(({ table }) => table === SCHEMAS_TABLE_NAME);
-    if (isOfSchema) this.#rows.takeSchemaChange();
-    for (const app of isOfSchema ? [undefined] : apps) this.#tell(app);
-    for (const app of this.#oversized.size === 0 ? [] : apps) if (this.#oversized.has(app)) this.#unchecked.add(app);
+    if (rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) {
+      this.#rows.takeSchemaChange();
+      this.#tell(undefined);
+    } else {
+      for (const app of apps) this.#tell(app);
+    }
+    if (this.#oversized.size === 0) return;
+    for (const app of apps) if (this.#oversized.has(app)) this.#unchecked.add(app);
   }
 
   #read(app: string): AppReply<RegionPart> {
@@ -159,10 +179,11 @@ export class RegionParts {
     return { app, part: { generation, class: placement.class, machines, ...vouched, ...more } };
   }
 
+  /** Runs every second, and announces the changes that no event signals. */
   #look(): void {
     this.#noteSynced();
     const late = this.#late.look();
-    for (const app of late.length === 0 ? [] : appsOn(this.#inputs.daemon.store, late)) this.#tell(app);
+    if (late.length > 0) for (const app of appsOn(this.#inputs.daemon.store, late)) this.#tell(app);
     if (this.#rows.takeSchemaChange()) this.#tell(undefined);
     for (const app of this.#aging.takeDue()) this.#tell(app);
     for (const app of this.#rows.takeDue()) {
@@ -170,7 +191,7 @@ export class RegionParts {
       this.#unchecked.add(app);
     }
     if (++this.#looks % CHECK_EVERY_LOOKS !== 0) return;
-    // The finding has to end although nobody reads the app any more.
+    // Read these apps again, so that the finding clears even if no client requests them any more.
     for (const app of this.#unchecked) this.replyOf(app);
     this.#unchecked.clear();
   }

@@ -1,25 +1,32 @@
 /**
- * The streams that programs and polling routers follow: `/v1/apps/:app/watch` and `/v1/catalog`. Each is a reader of the
- * feed that links use, in another format.
+ * Serves two HTTP streams of JSON lines, for clients and polling routers: `/v1/apps/:app/watch` for one app, and
+ * `/v1/catalog` for all apps of the region. Each stream subscribes to a feed, the same source of app updates that
+ * serves the routers' WebSocket links, and converts the updates into the route's public format.
  */
 import { AppError, Shares } from "@patina/base";
 import { cutMachines, type EndpointRules } from "@patina/endpoints";
 import type { AppReply, Feed, LinkReply, LinkRequest, RegionPart } from "@patina/view";
 
-/** Open streams. The caller with the most then loses its oldest, or gets `too-many`. */
+/**
+ * The limits on open streams. At a limit, the client with the most streams loses its oldest, or gets `too-many` if it
+ * is the one asking.
+ */
 const WATCHES_MAX = 4096;
 const CATALOGS_MAX = 64;
-/** How often a line without fields keeps a quiet stream open. */
+/** How often an idle stream sends `{}` to keep its connection open. */
 const WATCH_KEEPALIVE_MS = 5000;
 const CATALOG_KEEPALIVE_MS = 2000;
-/** Lines that wait for a slow reader. Beyond this the feed keeps only the names of changed apps. */
+/**
+ * The most output that is queued for a slow client. Beyond this, the feed remembers only the names of the changed apps.
+ */
 const WAITING_MAX = { lines: 64, chars: 1 << 20 };
 
 type Lines = AsyncGenerator<string, void, void>;
 
 export interface StreamsInputs {
+  /** The feed for catalogs. */
   readonly feed: Feed;
-  /** For watches of one app. */
+  /** The feed for watches of one app. */
   readonly watchFeed: Feed;
   readonly cluster: { readonly name: string; readonly generation: number };
   readonly hasSynced: () => boolean;
@@ -30,20 +37,25 @@ export class ReleasedStreams {
   readonly #inputs: StreamsInputs;
   readonly #watches = new Shares<AbortController>();
   readonly #catalogs = new Shares<AbortController>();
-  /** The watchers of one app get each change one after another, and share its text. */
+  /**
+   * The last converted line. All watchers of an app receive a change in succession, so they can share one conversion.
+   */
   #last: { readonly sent: string; readonly limit: number; readonly line: string | undefined } | undefined;
 
   constructor(inputs: StreamsInputs) {
     this.#inputs = inputs;
   }
 
-  /** The app's state with every change. It ends when this agent cannot tell. `share` names the caller. Throws `too-many`. */
+  /**
+   * Streams the app's state after every change, and ends if this agent cannot determine the state. `gone` fires when
+   * the client disconnects, and `share` identifies the client for the limit on streams. Throws `too-many`.
+   */
   watch(app: string, limit: number, gone: AbortSignal, share = ""): Lines {
     makeRoom(this.#watches, share, WATCHES_MAX);
     return counted(this.#watches, share, gone, (signal) => this.#watch(app, limit, signal));
   }
 
-  /** Every app, `synced`, and then each app that changes. Throws `not-ready` and `too-many`. */
+  /** Streams every app, then a `synced` line, and then each app that changes. Throws `not-ready` or `too-many`. */
   catalog(gone: AbortSignal, share = ""): Lines {
     if (!this.#inputs.hasSynced()) throw new AppError("not-ready", "this agent has not caught up with its region yet");
     makeRoom(this.#catalogs, share, CATALOGS_MAX);
@@ -60,7 +72,10 @@ export class ReleasedStreams {
     }
   }
 
-  /** Undefined if this agent cannot tell. */
+  /**
+   * Converts a line of the feed into a line of a watch. Undefined if the feed has reported a failure instead of the
+   * app's state.
+   */
   #watchLineOf(sent: string, limit: number): string | undefined {
     if (this.#last?.limit === limit && this.#last.sent === sent) return this.#last.line;
     const { cluster, rules } = this.#inputs;
@@ -73,12 +88,16 @@ export class ReleasedStreams {
     yield lineOf({ generation: this.#inputs.cluster.generation });
     for await (const sent of this.#replies({ all: true }, CATALOG_KEEPALIVE_MS, signal)) {
       const reply = sent === undefined ? undefined : (JSON.parse(sent) as LinkReply<RegionPart>);
-      if (reply === undefined || !("app" in reply)) yield lineOf(reply === undefined ? {} : { synced: true });
+      if (reply === undefined) yield lineOf({});
+      else if (!("app" in reply)) yield lineOf({ synced: true });
       else if (reply.part !== undefined) yield lineOf(catalogLineOf(reply.app, reply.part));
     }
   }
 
-  /** Yields undefined after a quiet time. */
+  /**
+   * Subscribes to a feed and yields its lines. After `quietMs` without a line it yields undefined, so that the caller
+   * can send a keepalive.
+   */
   async *#replies(request: LinkRequest, quietMs: number, signal: AbortSignal): AsyncGenerator<string | undefined> {
     const state = { waiting: [] as string[], isOver: false, wake: (): void => undefined };
     const end = (): void => {
@@ -121,6 +140,7 @@ function makeRoom(open: Shares<AbortController>, share: string, max: number): vo
   loser.abort();
 }
 
+/** Registers the stream in `open` for as long as it runs, so that `makeRoom` can count and abort it. */
 async function* counted(
   open: Shares<AbortController>,
   share: string,
@@ -136,6 +156,7 @@ async function* counted(
   }
 }
 
+/** Reduces an app's state to at most `limit` machines, and to the fields that a watch sends. */
 function firstOf({ nodes: _nodes, ...part }: RegionPart, limit: number, rules: EndpointRules): RegionPart {
   if (part.class === null) return part;
   const machines = cutMachines({ ...part, instances: part.machines }, limit, rules);

@@ -1,19 +1,32 @@
-/** Keeps the rows of large apps that somebody reads, so that a change costs its own rows. It also shares out the region's room for large rows. */
+/**
+ * Caches the rows of large apps that clients are requesting, so that after a write only the changed rows are read from
+ * SQLite.
+ *
+ * The cache also divides a memory budget among apps with unusually large rows. Each app has a free allowance (see
+ * `AppRows`), and its bytes beyond that, its "excess", are charged to the budget. An app that does not fit is
+ * "shortened": its rows are served without their long values.
+ */
 import type { ChangedRow } from "@patina/base";
 import type { SqliteStore } from "@patina/database";
 import { monotonicMs } from "@patina/system";
 import { AppRows, idOf, type Listed } from "./app-rows.js";
 
-/** A smaller app is read again for each change. */
+/** An app with fewer rows is not cached, and is read in full after each change. */
 const KEPT_ROWS_MIN = 33;
-/** The apps that were read longest ago go, and are read anew when they change. Their readers mostly hold the same rows anyway. */
+/**
+ * Above this size, the least recently used apps are evicted, and read in full at their next change. The limit can be
+ * generous, because subscribers mostly hold the same rows in memory anyway.
+ */
 const KEPT_BYTES_MAX = 512 << 20;
 const IDLE_MS = 900_000;
-/** Bytes that all apps together may have beyond their free ones. Then the app with the most gives way to one that needs half as much. */
+/**
+ * The budget for the excess of all apps together. Once it is used up, the app with the largest excess is displaced by
+ * any app that needs at most half as much.
+ */
 const ROOM_BYTES = 48 << 20;
-/** An app beyond the limits is tried whole again at most this often, and only if it has changed. */
+/** A shortened app is retried with full rows at most this often, and only if it has changed or its budget has grown. */
 const TRY_WHOLE_EVERY_MS = 30_000;
-/** Or if its room has grown by this factor. */
+/** The factor by which a shortened app's budget must grow to justify a retry. */
 const MORE_ROOM_FACTOR = 1.1;
 
 interface Cached {
@@ -21,19 +34,20 @@ interface Cached {
   readonly readMs: number;
   usedMs: number;
   hasChanged: boolean;
+  /** The rows that have to be read again before the app is next listed. */
   readonly changed: Map<string, Pick<ChangedRow, "table" | "key">>;
 }
 
 export class RowCache {
   readonly #store: SqliteStore;
-  /** The one that was used longest ago comes first. */
+  /** The cached apps, with the least recently used app first. */
   readonly #cached = new Map<string, Cached>();
-  /** By app. It outlasts the rows here, since routers still have them. */
+  /** Each app's excess. An entry remains after the app's rows are evicted, because routers still hold those rows. */
   readonly #excess = new Map<string, number>();
   #excessBytes = 0;
   #schema: string;
   #hasSchemaChanged = false;
-  /** Apps that have given way, and whose readers still have their whole rows. */
+  /** Apps that have lost their share of the budget, but whose subscribers still hold the full rows. */
   readonly #displaced: string[] = [];
 
   constructor(store: SqliteStore) {
@@ -41,6 +55,7 @@ export class RowCache {
     this.#schema = store.schemas.sql;
   }
 
+  /** Returns the app's current rows, from the cache where possible. */
   listed(app: string): Listed & { readonly isShortened: boolean } {
     this.#followSchema();
     const nowMs = monotonicMs();
@@ -55,10 +70,11 @@ export class RowCache {
     return { ...rows.listed, isShortened: rows.isShortened };
   }
 
-  /** Call it for every changed row of an app, before anybody can read that. */
+  /** Records that a row has changed. Call it for every changed row, before anyone can read the app again. */
   note(app: string, { table, key }: ChangedRow): void {
     const cached = this.#cached.get(app);
-    // Reading row by row takes about twice as long as reading them all.
+    // Reading row by row is about half as fast as reading in bulk, so drop the entry once half of its rows have
+    // changed.
     if (cached === undefined || cached.changed.size > KEPT_ROWS_MIN + cached.rows.size / 2) return this.forget(app);
     cached.hasChanged = true;
     cached.changed.set(idOf(table, key), { table, key });
@@ -69,7 +85,10 @@ export class RowCache {
     this.#charge(app, 0);
   }
 
-  /** A schema may take effect some time after its row has arrived, and without an event. Returns whether it has since the last call. */
+  /**
+   * Returns whether the schema has changed since the last call. Callers must poll, because a schema can take effect
+   * some time after its row has arrived, without an event.
+   */
   takeSchemaChange(): boolean {
     this.#followSchema();
     const hasChanged = this.#hasSchemaChanged;
@@ -83,7 +102,10 @@ export class RowCache {
     this.#cached.clear();
   }
 
-  /** Call it every second. Returns the apps that may fit now, or no longer do. They have to be read again. */
+  /**
+   * Returns the apps that must be read again because they may fit now, or no longer fit. It also evicts idle apps. Call
+   * it every second.
+   */
   takeDue(): string[] {
     const nowMs = monotonicMs();
     const due = this.#displaced.splice(0);
@@ -96,7 +118,9 @@ export class RowCache {
     return due;
   }
 
-  /** Whether it was only the other apps that left no room for it. */
+  /**
+   * Whether the app was shortened only because other apps had used up the budget, and noticeably more is available now.
+   */
   #hasRoomAgain(app: string, { lackedRoom }: AppRows): boolean {
     return lackedRoom !== undefined && this.#roomFor(app) > lackedRoom * MORE_ROOM_FACTOR;
   }
@@ -117,6 +141,7 @@ export class RowCache {
     return cached;
   }
 
+  /** The excess that the app may have: the unused budget, or half of the largest other app's excess if that is more. */
   #roomFor(app: string): number {
     const left = ROOM_BYTES - this.#excessBytes + (this.#excess.get(app) ?? 0);
     return left > ROOM_BYTES / 2 ? left : Math.max(left, this.#largest(app).excess / 2);

@@ -1,4 +1,8 @@
-/** Keeps the surely silent nodes in the agent's directory, so that its restart in a minority brings no dead machine back. */
+/**
+ * Saves the ids of the nodes that this agent knows to be definitely down, in the file `silent.json`. An agent that can
+ * reach less than half of its region assumes that the unreachable hosts may still be running. Without this file, an
+ * agent that restarts in such a minority would list the machines of long-dead hosts again.
+ */
 import { join } from "node:path";
 import type { Daemon } from "@patina/daemon";
 import { BackgroundFile, readJsonFile } from "@patina/system";
@@ -16,7 +20,7 @@ export function silentNodesIn(daemon: Pick<Daemon, "config" | "log" | "onStop">)
       try {
         return z.array(z.string()).parse(readJsonFile(path, { code: "config-invalid" }));
       } catch {
-        return []; // Without the file, the routers' word remains.
+        return []; // Without the file, the agent can still ask the routers which hosts are running.
       }
     },
     keep: (nodes) => file.write(JSON.stringify(nodes)),

@@ -1,4 +1,8 @@
-/** Upper bounds on how stale this agent's copy of its region is: as a whole, and for the apps of late workers. */
+/**
+ * Computes upper bounds on how far out of date this agent's replica is. Responses report the result as their age, so
+ * that clients can decide whether to trust them. `ageMsOf` covers an agent that has not caught up with its peers, and
+ * `staleMsOf` covers a running agent that has stopped receiving changes.
+ */
 import { hlcToMs } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { systemNow } from "@patina/system";
@@ -9,19 +13,23 @@ export interface AgeInputs extends Pick<Daemon, "hasSynced"> {
 }
 
 /**
- * 0 once the agent has caught up. An agent that was away, or whose node id a newer process has taken, is as stale as the newest
- * change that it holds.
+ * Returns 0 once the agent has caught up. Otherwise it returns the age of the newest change in the replica. That
+ * applies to an agent that has been away, or whose node id has been taken by a newer process.
  */
 export function ageMsOf({ store, hasSynced }: AgeInputs): number {
   if (hasSynced) return 0;
   return Math.max(1, Math.ceil(systemNow().wallMs - hlcToMs(store.highWater())));
 }
 
-/** 0 while the copy is current with most of its region. */
+/** How long the replica has been stale, or 0 while it is up to date with most of its region. */
 export function staleMsOf({ freshness }: Pick<Daemon, "freshness">): number {
   return msSince(freshness.staleSinceMs);
 }
 
+/**
+ * The time since a monotonic instant, or 0 without one. An instant always gives at least 1, because 0 means "up to
+ * date".
+ */
 export function msSince(atMs: number | undefined): number {
   return atMs === undefined ? 0 : Math.max(1, Math.ceil(systemNow().monotonicMs - atMs));
 }

@@ -1,4 +1,9 @@
-/** Follows the running workers that this agent cannot confirm. `confirmation.ts` in `@patina/endpoints` has the rules. */
+/**
+ * Tracks unconfirmed workers: those that are running, but whose current rows this agent may not have, because their
+ * writes are late, they have just returned, or their connection is flapping. Endpoint lists prefer the machines of
+ * other workers. The rules are in `confirmation.ts` in `@patina/endpoints`; this class gathers their inputs, and passes
+ * the result to `MachineAvailability`.
+ */
 import { Confirmation, type Peer, type Unconfirmed } from "@patina/endpoints";
 import type { HostAgent } from "./host-agent.js";
 import type { Vouching } from "./vouching.js";
@@ -21,7 +26,7 @@ export class UnconfirmedWorkers {
     this.#vouching = vouching;
   }
 
-  /** Call it every second, and whenever a worker goes down or returns. */
+  /** Re-evaluates all workers. Call it every second, and whenever a worker goes down or returns. */
   look(): void {
     const { freshness, store, nodeId, hasSynced, log } = this.#daemon;
     const names = store.workers.all();

@@ -1,13 +1,15 @@
 /**
- * Detects schema changes that can change the class of an app. The border then examines every app of the region, which takes seconds in
- * a large one. So a column that the view does not use must not count.
+ * Detects schema changes that can affect the SQL view `app_placement`, which defines the apps that a region publishes.
+ * After such a change the publisher re-examines every app, which takes seconds in a large region, so unrelated changes
+ * such as an unused new column must not count. The class therefore builds a fingerprint from only the SQL and the
+ * columns that the view depends on.
  */
 import type { SqlValue } from "@patina/base";
 import { quoteName, type SqliteStore } from "@patina/database";
 import { PLACEMENT_VIEW } from "../tier.js";
 import { derivedView } from "./derived-view.js";
 
-/** The engine shows each table as a view of this kind. */
+/** Patina exposes each replicated table as a view over a `_patina_rows_` table. This pattern recognises those views. */
 const SHOWS_TABLE = /_patina_rows_/;
 const WORDS = /[\p{L}_][\p{L}\p{N}_$]*/gu;
 /** An asterisk that stands for columns, unlike the one in `count(*)`. */
@@ -16,7 +18,10 @@ const ALL_COLUMNS = /(?<!\(\s*)\*/;
 export class ViewDefinition {
   readonly #store: SqliteStore;
   #schemaVersion: SqlValue | undefined;
-  /** A comment can change the derived view, and SQLite knows nothing of that. */
+  /**
+   * The schema's source. A comment such as `-- @app` can change the derived view without changing SQLite's schema
+   * version.
+   */
   #schemaSql: string | undefined;
   #text: string | undefined;
   #version = 0;
@@ -26,7 +31,10 @@ export class ViewDefinition {
     this.#store = store;
   }
 
-  /** Changes with the view, the views and tables that it names, and the columns of those tables that it names. Undefined without it. */
+  /**
+   * A counter that increases when the view changes, or any view, table or column that it refers to. Undefined if there
+   * is no view.
+   */
   get version(): number | undefined {
     const [[schemaVersion] = []] = this.#store.read("PRAGMA schema_version");
     const { sql } = this.#store.schemas;
@@ -40,7 +48,7 @@ export class ViewDefinition {
     return this.#text === undefined ? undefined : this.#version;
   }
 
-  /** True if the view names this table, also through other views. */
+  /** True if the view refers to this table, directly or through other views. */
   reads(table: string): boolean {
     return this.version !== undefined && this.#tables.has(table.toLowerCase());
   }
@@ -57,6 +65,7 @@ export class ViewDefinition {
     const tables = new Set<string>();
     const texts: string[] = [];
     const words = new Set([PLACEMENT_VIEW]);
+    // The set grows during the loop, so the loop also visits every view that a visited view mentions.
     for (const word of words) {
       const sql = views.get(word);
       if (sql === undefined) continue;

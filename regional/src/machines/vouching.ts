@@ -1,4 +1,9 @@
-/** Tells answers which machines nothing vouches for: those of workers that are down or drained, and of registrars that are silent. */
+/**
+ * Collects the reasons, beyond a machine's own row, why the machine should not get traffic. For example, its worker may
+ * be down or drained, its registrar's lease may have expired, or the row may come from a former host with the same
+ * worker name. None of these events changes the machine's row, so every response calls `about` and sends the result
+ * along with the rows. An "exclusion" is a reason, such as a drain, that applies even if the app has no other machines.
+ */
 import type { ChangedRow } from "@patina/base";
 import {
   areAutoRemoved,
@@ -23,21 +28,28 @@ import type { HostAgent } from "./host-agent.js";
 import type { Workers } from "./workers.js";
 
 export interface Vouched {
+  /** The workers that are down, grouped by the column that names them. */
   readonly hosts: DownWorkers;
+  /** All other reasons to avoid machines. Absent if there are none. */
   readonly out?: Out;
 }
 
+/** A summary of one worker's leases. Each lease covers the rows whose ids begin with a certain prefix. */
 interface Registered {
-  /** The beginnings of the ids of silent registrars' rows. */
+  /** The id prefixes of the expired leases. */
   readonly silent: readonly string[];
-  /** The same for running registrars. */
+  /** The id prefixes of the valid leases. */
   readonly running: readonly string[];
+  /** The output of each failing health check, by machine id. */
   readonly failing: ReadonlyMap<string, string>;
 }
 
-/** Rows may name any number of workers. Beyond this, their registrars are read again. */
+/** The cache of lease summaries is cleared at this size, because rows can name any number of workers. */
 const WORKERS_KEPT_MAX = 20_000;
-/** Of the workers that routers are told of. A host that still runs is among the last that were drained or removed. */
+/**
+ * The most excluded workers that are reported to routers. Only a host that is still running needs the report, and it
+ * will be among the most recently drained or removed.
+ */
 const BARRED_MAX = 256;
 
 export class Vouching {
@@ -45,11 +57,14 @@ export class Vouching {
   readonly #addressColumn: string;
   readonly #store: HostAgent["store"];
   readonly #workers: Workers;
-  /** By worker, for those that an answer has named. */
+  /** A cache by worker, for the workers that have appeared in a response. */
   readonly #registered = new Map<string, Registered>();
   readonly #listeners = new Set<(workers: readonly string[] | undefined) => void>();
   #excluded: readonly string[] | undefined;
-  /** By worker, the sources whose lapse its agent could not write. */
+  /**
+   * For each worker, the leases that have expired although its agent could not write the expiry, for example on a full
+   * disk.
+   */
   #unwritten: ReadonlyMap<string, readonly string[]> = new Map();
   #unconfirmed: ReadonlyMap<string, Unconfirmed> = new Map();
 
@@ -77,7 +92,7 @@ export class Vouching {
         this.#registered.delete(worker);
         this.formerHosts.forget(worker);
       }
-      // The lease of a cluster has no worker, and may concern any app.
+      // A region's drain and a Kubernetes cluster's lease belong to no single worker, so they can affect any app.
       const isOfAll = [WHOLE_REGION, NO_WORKER].some((name) => changed.includes(name));
       if (changed.length > 0) this.#tell(isOfAll ? undefined : changed);
     });
@@ -88,7 +103,11 @@ export class Vouching {
     this.#listeners.add(listener);
   }
 
-  /** Takes the unwritten lapses by node. A former or waiting host says nothing about the registrars of its name's holder. */
+  /**
+   * Records the lease expiries that agents could not write, given by node. Reports from a former host, or from one that
+   * is waiting for its worker name, are ignored, because they say nothing about the registrars of the host that holds
+   * the name.
+   */
   noteLapses(lapses: ReadonlyMap<string, readonly string[]>): void {
     const before = this.#unwritten;
     const held = [...lapses].flatMap(([node, sources]) => {
@@ -105,12 +124,14 @@ export class Vouching {
     if (changed.length > 0) this.#tell(changed);
   }
 
-  /** The running workers whose machines yield to others of the region. */
+  /**
+   * The running workers whose rows may be out of date here, so that endpoint lists prefer the region's other machines.
+   */
   get unconfirmed(): ReadonlyMap<string, Unconfirmed> {
     return this.#unconfirmed;
   }
 
-  /** Returns whether anything has changed. */
+  /** Replaces the set of unconfirmed workers, and returns whether it has changed. */
   noteUnconfirmed(unconfirmed: ReadonlyMap<string, Unconfirmed>): boolean {
     const before = this.#unconfirmed;
     const changed = [...new Set([...before.keys(), ...unconfirmed.keys()])].filter(
@@ -121,7 +142,7 @@ export class Vouching {
     return changed.length > 0;
   }
 
-  /** As the region has recorded them, and with the lapses that their agent could not write. */
+  /** The worker's leases as recorded in the database, corrected by any expiries that its agent could not write. */
   registrarsOf(worker: string): RegistrarState[] {
     const unwritten = this.#unwritten.get(worker) ?? [];
     return this.#store.registrars
@@ -133,12 +154,15 @@ export class Vouching {
     return this.#store.orders.of(WHOLE_REGION).drain !== undefined;
   }
 
-  /** What an operator or the host itself has ordered. */
+  /** The exclusion that an operator or the host itself has requested: a drain, a shutdown or a removal. */
   orderFor(worker: string): Exclusion | undefined {
     return orderedExclusion(this.#store.orders.of(worker), this.#workers.nodesOf(worker));
   }
 
-  /** See `AgentStatus.excluded`. */
+  /**
+   * The most recently drained or removed workers, preceded by `WHOLE_REGION` if the region is drained. See
+   * `AgentStatus.excluded`.
+   */
   get excluded(): readonly string[] {
     const latestMs = (worker: string): number =>
       Math.max(...Object.values(this.#store.orders.of(worker)).map((order) => order?.atMs ?? 0));
@@ -153,7 +177,10 @@ export class Vouching {
     ]);
   }
 
-  /** An automatic removal holds only while the worker's agent is away. */
+  /**
+   * Whether the region has removed the worker automatically. Such a removal applies only while the worker's agent is
+   * away.
+   */
   isAutoRemoved(worker: string): boolean {
     return (
       this.#workers.down.has(worker) && areAutoRemoved(this.#store.orders.of(worker), this.#workers.nodesOf(worker))
@@ -165,7 +192,9 @@ export class Vouching {
     return this.orderFor(worker) ?? this.#workers.down.get(worker)?.exclusion;
   }
 
-  /** `columns` name the machines' workers. */
+  /**
+   * Returns the reasons to avoid any of these machines. `columns` are the columns that hold a machine's worker name.
+   */
   about(machines: readonly MachineRow[], columns: readonly string[]): Vouched {
     const drained = this.isRegionDrained;
     const namesIn = (column: string): string[] => [
@@ -174,7 +203,7 @@ export class Vouching {
     const names = new Map(columns.map((column) => [column, namesIn(column)]));
     const all = [...new Set([...names.values()].flat())];
     const exclusions = new Map(entriesOf(all, (worker) => this.exclusionOf(worker)));
-    // Readers of earlier releases know only `hosts`, so a drained worker is down for them.
+    // Subscribers of earlier releases understand only `hosts`, so a drained worker is also reported there, as `left`.
     const stateOf = (worker: string): "dead" | "left" | undefined =>
       this.#workers.down.get(worker)?.state ?? (drained || exclusions.has(worker) ? "left" : undefined);
     const hosts = Object.fromEntries(
@@ -195,7 +224,7 @@ export class Vouching {
     return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
   }
 
-  /** Removed workers whose names these rows give to an agent. */
+  /** Returns the names of removed workers that these changed rows assign to an agent again. */
   #retaken(rows: readonly ChangedRow[]): string[] {
     const nodes = rows.flatMap(({ table, key }) => (table === WORKERS_TABLE_NAME ? String(key[0]) : []));
     if (nodes.length === 0) return [];

@@ -1,4 +1,9 @@
-/** Follows which workers of the region run, so that answers can say which machines are unreachable. */
+/**
+ * Tracks which of the region's workers are up, so that lookups can omit the machines of those that are down. A worker
+ * is a name such as `iad-2`, which several hosts may use in succession; each host's agent is a node with its own id. On
+ * each refresh, this class gathers what gossip and the replicated records say about the nodes, and `WorkerHealth`
+ * computes their states. `ops/guide/inside/hosts.md` describes the states.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { type ChangedRow, hlcToMs } from "@patina/base";
 import {
@@ -23,14 +28,20 @@ type Inputs = Pick<
   "credentials" | "deadAtLastStop" | "hasCaughtUpWith" | "log" | "members" | "nodeId" | "now" | "onEvent" | "store"
 >;
 
-/** In a larger region many members change at once, and one look serves all changes of this time. */
+/**
+ * Up to this many members, each change triggers an immediate refresh. In a larger region many members change at once,
+ * so one refresh handles all changes within `GATHER_MS`.
+ */
 const LOOK_AT_ONCE_MEMBERS_MAX = 64;
 const GATHER_MS = 50;
 const LOGGED_MAX = 100;
-/** So often a look finds the silent workers that have been gone for long. */
+/** While a worker is unreachable, a refresh runs at this interval to notice when it has been gone for a long time. */
 const AGEING_TICKS = 30;
 
-/** Names, tenures and removals decide which agent speaks for a worker, and a transfer for how long. */
+/**
+ * Whether a changed row affects which agent represents a worker (names, name records and removals), or for how long
+ * (transfers).
+ */
 function isOfNames({ table, key }: ChangedRow): boolean {
   const { removal, transfer, tenure } = ORDER_RECORDS;
   return (
@@ -46,11 +57,12 @@ export class Workers {
   readonly #health: WorkerHealth;
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
   readonly #down = new Map<string, Absence>();
-  /** The agents of each worker at the last look that included it. */
+  /** Each worker's agents, as of the last refresh that included the worker. */
   readonly #byWorker = new Map<string, { readonly agents: readonly AgentSeen[]; readonly wallMs: number }>();
   /**
-   * The workers that the next look includes besides those of enlisted agents. A region remembers every host that it ever had, and
-   * nothing changes for those unless a row or a member's record does.
+   * The workers that the next refresh evaluates, in addition to those on the roster of current members. A region
+   * remembers every host that it has ever had, so a refresh skips former hosts unless a row or a member record about
+   * them has changed.
    */
   readonly #unsettled = new Set<string>();
   #hasNews = false;
@@ -58,7 +70,7 @@ export class Workers {
   #membersAtLook = 0;
   #gathering: NodeJS.Timeout | undefined;
   readonly #cutListeners = new Set<() => void>();
-  /** By worker, its nodes that are not up, as a text to notice changes. */
+  /** For each worker, its nodes that get no traffic and their states, joined into a string that is easy to compare. */
   readonly #absentHosts = new Map<string, string>();
   #isReplaced = false;
 
@@ -73,12 +85,12 @@ export class Workers {
     return this.#down;
   }
 
-  /** This agent was removed, and a new host has its worker's name. */
+  /** True if this agent was removed, and a new host has taken its worker name. */
   get isReplaced(): boolean {
     return this.#isReplaced;
   }
 
-  /** The names of which at least one host is not up. */
+  /** The worker names that have at least one host which is not up. */
   get withAbsentHosts(): Iterable<string> {
     return this.#absentHosts.keys();
   }
@@ -92,32 +104,36 @@ export class Workers {
     return this.#health.stateOf(node) ?? "gone";
   }
 
-  /** Whether the node's machines pass. */
+  /** Whether the node is in a state in which its machines can be healthy. */
   vouches(node: string): boolean {
     const [{ workers, owners }, state] = [this.#daemon.store, this.stateOf(node)];
-    // This agent has taken the name from a doubted namesake, so it must not list the machines of both.
+    // An unreachable host normally keeps its traffic while this agent is in a minority (`doubted`). But if this agent
+    // has taken over that host's worker name, it must not list the machines of both hosts.
     return (
       HOST_STATES[state].traffic === "yes" && !(state === "doubted" && workers.all().get(node) === owners.self.worker)
     );
   }
 
-  /** The nodes of this name whose agents are heard. */
+  /** The nodes with this worker name whose agents are reachable. */
   heardOf(worker: string): string[] {
     return this.agentsOf(worker).flatMap((agent) => (isHeard(agent) ? agent.node : []));
   }
 
-  /** The nodes of older hosts with this agent's worker's name. */
+  /** The nodes of the hosts that got this agent's worker name before it did. */
   get elders(): readonly string[] {
     const { store, nodeId } = this.#daemon;
     return this.#eldersOf(nodeId, store.owners.self.worker);
   }
 
-  /** The older host that keeps this agent from its name. */
+  /** The node of an older host that still holds this agent's worker name, if there is one. */
   get elderHolder(): string | undefined {
     return this.#health.holderAmong(this.elders);
   }
 
-  /** A host without a certificate gets a new node id with each new disk. So it counts as the former host, unless that was removed. */
+  /**
+   * Whether this host counts as different from earlier hosts with its worker name. A host without a certificate gets a
+   * new node id with each new disk, so it is assumed to be the same host unless the earlier ones were removed.
+   */
   get isDistinct(): boolean {
     const { store, credentials } = this.#daemon;
     const { worker } = store.owners.self;
@@ -150,17 +166,22 @@ export class Workers {
     this.#listeners.add(listener);
   }
 
-  /** Since when this agent hears less than half of its region. */
+  /**
+   * Since when this agent has been in a minority, able to reach less than half of its region. Undefined if it is not.
+   */
   get cutOffSinceMs(): number | undefined {
     return this.#health.minoritySinceMs;
   }
 
-  /** It is cut off, but routers tell it which of the others run. So its lists can still be followed. */
+  /**
+   * True if this agent is in a minority, but the routers' roll call tells it which hosts are running. Its endpoint
+   * lists then remain usable.
+   */
   get isWitnessed(): boolean {
     return this.#health.isWitnessed;
   }
 
-  /** Calls the listener when either of these changes. */
+  /** Calls the listener when `cutOffSinceMs` or `hasRollCall` changes. */
   onCutOff(listener: () => void): void {
     this.#cutListeners.add(listener);
   }
@@ -180,21 +201,25 @@ export class Workers {
     this.look();
   }
 
-  /** Call it every second. */
+  /** Refreshes the states if something has changed or may have timed out. Call it every second. */
   tick(): void {
     const isAgeing = (it: Absence): boolean => it.exclusion === undefined && it.isLongGone === undefined;
     const isDue = ++this.#ticks % AGEING_TICKS === 0 && [...this.#down.values()].some(isAgeing);
     if (this.#hasNews || this.#health.isWaiting || isDue) this.look();
   }
 
-  /** Also runs whenever a member's state or name changes. */
+  /**
+   * Recomputes the hosts' states, and notifies the listeners of changes. It also runs whenever a member's state or name
+   * changes.
+   */
   look(): void {
     const { monotonicMs: nowMs, wallMs } = this.#daemon.now();
     clearTimeout(this.#gathering);
     this.#gathering = undefined;
     this.#hasNews = false;
     const agents = this.#agentsAt(wallMs);
-    const [{ cutOffSinceMs, isWitnessed }, silent] = [this, this.#health.surelySilent];
+    const { cutOffSinceMs, isWitnessed } = this;
+    const silent = this.#health.surelySilent;
     const down = this.#health.look(agents, nowMs, () => this.#witness.roll());
     if (!isDeepStrictEqual(silent, this.#health.surelySilent)) this.#silent.keep(this.#health.surelySilent);
     const byWorker = new Map([...this.#unsettled].map((worker): [string, AgentSeen[]] => [worker, []]));
@@ -211,7 +236,9 @@ export class Workers {
       for (const listener of this.#cutListeners) listener();
   }
 
-  /** Returns whether the worker's absence has changed, or that of one of its hosts. */
+  /**
+   * Saves the result for one worker. Returns whether the absence of the worker, or of one of its hosts, has changed.
+   */
   #update(worker: string, agents: readonly AgentSeen[], absence: Absence | undefined, wallMs: number): boolean {
     if (agents.length === 0) this.#byWorker.delete(worker);
     else this.#byWorker.set(worker, { agents, wallMs });
@@ -247,7 +274,10 @@ export class Workers {
     else this.#gathering ??= setTimeout(() => this.look(), GATHER_MS).unref();
   }
 
-  /** The enlisted agents, and all agents of their workers and of unsettled ones. */
+  /**
+   * Gathers the facts about the agents on the roster, and about every agent that shares their worker names or has a
+   * name in `#workersToRefresh`.
+   */
   #agentsAt(wallMs: number): AgentSeen[] {
     const { store, nodeId, deadAtLastStop } = this.#daemon;
     const enlisted = new Set([...store.members.roster(), nodeId]);
@@ -289,7 +319,10 @@ export class Workers {
     return [...present, ...former];
   }
 
-  /** A host whose name is not recorded yet will be the newest. */
+  /**
+   * The nodes of the hosts that got the worker name before `node`, except removed ones. A host whose name is not
+   * recorded yet counts as the newest.
+   */
   #eldersOf(node: string, worker: string): string[] {
     const { store } = this.#daemon;
     if (store.workers.nodesNamed(worker).every((it) => it === node)) return [];
@@ -304,7 +337,10 @@ export class Workers {
     if (worker !== undefined) this.#unsettled.add(worker);
   }
 
-  /** Undefined unless a restore has dropped this agent, too. A new host has no reason to expect the old ones. */
+  /**
+   * The time since the region resumed after a restore, which limits how long its former members are awaited. Undefined
+   * unless the restore also took this agent off the roster, because a new host has no reason to expect the old ones.
+   */
   #restoredForMs(wallMs: number): number | undefined {
     const { store, nodeId } = this.#daemon;
     if (!store.members.wasDropped(nodeId)) return undefined;

@@ -1,6 +1,7 @@
 /**
- * Moves a machine's row between workers and regions, one step at a time. `patina move` decides the steps (`packages/endpoints/src/moves-plan.ts`) and
- * sends each to one region, where it is a single transaction.
+ * The routes that move a machine's row between workers or regions, one step at a time. `patina move` plans the steps
+ * (see `packages/endpoints/src/moves-plan.ts`) and sends each to one region, where it runs as a single transaction. A
+ * region records its side of a move as a "note" in `_patina_moves`, so that an interrupted move can be finished later.
  *
  * The step that gives the machine to a worker must be sent to that worker's agent, which then owns the row.
  */
@@ -23,7 +24,7 @@ import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 
 const MOVES = "_patina_moves";
-/** Notes deleted with one step. */
+/** The most expired notes that one step deletes. */
 const FORGOTTEN_MAX = 100;
 const UNFINISHED_AFTER_MS = 600_000;
 const NAMED_MAX = 5;
@@ -86,6 +87,10 @@ function appOf({ apps }: Store, table: string, values: Readonly<Record<string, u
   return typeof named === "string" || typeof named === "number" || typeof named === "bigint" ? String(named) : "";
 }
 
+/**
+ * Translates a step into writes. `take` claims an existing row for this worker, `arrive` writes a row that comes from
+ * another region, and `depart` deletes the row. Every step except `take` also writes a note.
+ */
 function writesOf({ store }: Daemon, wanted: Step): RowWrite[] {
   const { table, id } = wanted;
   const at = machineAt(store, table, id);
@@ -93,6 +98,7 @@ function writesOf({ store }: Daemon, wanted: Step): RowWrite[] {
   const current = store.readObject(table, { id });
   const column = store.apps.worker(table, WORKER_COLUMN);
   const own = column === undefined ? {} : { [column]: store.owners.self.worker };
+  // The conditions make the write fail if the row changes between this read and the commit.
   const claiming = (values: Values): RowWrite => {
     if (current === undefined) return { table, values, claim: true, condition: { kind: "absent" } };
     if (current.tag === undefined) return { table, values, claim: true };
@@ -120,7 +126,7 @@ function noteWrites({ moves }: Store, { table, id, note, seen }: NotedStep, app:
   return [{ ...kept, condition }, ...old.slice(0, FORGOTTEN_MAX).map((move) => moves.forgetting(move))];
 }
 
-/** A row of another id would be a second machine. */
+/** Rejects a step that changes the row's id, because that would create a second machine. */
 function assertSameId(wanted: Step): void {
   if (wanted.kind !== "arrive" && wanted.kind !== "take") return;
   const { id } = toValues(wanted.kind === "arrive" ? wanted.row : { id: wanted.id, ...wanted.set });
@@ -130,12 +136,14 @@ function assertSameId(wanted: Step): void {
   });
 }
 
+/** Rejects a step if the row has changed since the command read it and planned the step. */
 function assertAsRead(store: Store, { kind, table, id, note, read }: NotedStep, at: MachineAt): void {
   if (read !== undefined) {
     if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, at)) return;
     throw new AppError("version-mismatch", `the row of ${id} has changed since it was read`, { hint: "Try again." });
   }
-  // The command of an earlier release deletes every other row of the id. Its copy shows which successor it has read.
+  // The command of an earlier release sends no `read`, and deletes every other row with this id. Its note carries a
+  // copy of the row at the destination, which shows whether that row really replaces this one.
   if (kind !== "depart" || at.row === undefined) return;
   const isLeaving = at.note?.state === "leaving" && at.note.number === note.number;
   if (note.row !== undefined && (isLeaving || appOf(store, table, note.row) === at.app)) return;
@@ -156,7 +164,10 @@ function toJson(values: Values): Record<string, unknown> {
   return Object.fromEntries(Object.entries(values).map(([column, value]) => [column, valueToJson(value)]));
 }
 
-/** An interrupted move harms no reader, but its machine may have a row too many. */
+/**
+ * The text of the finding `unfinished-moves`. An interrupted move does not affect lookups, but may leave a surplus row
+ * behind.
+ */
 function unfinishedText({ store }: Daemon): string | undefined {
   const { wallMs } = systemNow();
   const open = store.moves.all().filter((move) => isUnfinished(move.note) && wallMs - move.atMs > UNFINISHED_AFTER_MS);

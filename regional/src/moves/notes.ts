@@ -1,4 +1,8 @@
-/** The notes about an app's moves, as readers get them. */
+/**
+ * Reads the notes that a region keeps about machines which are moving to or from another region. The notes are sent
+ * along with an app's rows, so that a subscriber which combines several regions lists a moving machine exactly once.
+ * `moves.ts` writes them.
+ */
 import type { Moves } from "@patina/endpoints";
 import { isNews, toldNote, toldUntilMs } from "@patina/moves";
 import type { SqliteStore } from "@patina/database";
@@ -12,6 +16,7 @@ export function hasMovedLately({ moves }: Store, app: string): boolean {
   return moves.of(app).some((move) => isNews(move, wallMs));
 }
 
+/** The notes that subscribers of the app currently need, by machine id. */
 export function movesOf({ moves }: Store, app: string): Moves {
   const { wallMs } = systemNow();
   const told = moves.of(app).flatMap((move) => {
@@ -21,18 +26,21 @@ export function movesOf({ moves }: Store, app: string): Moves {
   return Object.fromEntries(told);
 }
 
-/** Notes change by time alone. This knows when an app that was read has to be read again. */
+/**
+ * A note's content for subscribers changes as it ages, without any write. This class tracks when each app must
+ * therefore be read again.
+ */
 export class AgingNotes {
   readonly #untilMs = new Map<string, number>();
 
-  /** Call it before the app is read. */
+  /** Records when the app's notes will next change. Call it before reading the app. */
   watch({ moves }: Store, app: string): void {
     const { wallMs } = systemNow();
     const untilMs = moves.of(app).reduce((ms, move) => Math.min(ms, toldUntilMs(move, wallMs)), Infinity);
     if (untilMs < (this.#untilMs.get(app) ?? Infinity)) this.#untilMs.set(app, untilMs);
   }
 
-  /** Returns each app once. */
+  /** Returns the apps whose time has come, and stops tracking them. */
   takeDue(): string[] {
     const { wallMs } = systemNow();
     const due = [...this.#untilMs].flatMap(([app, untilMs]) => (untilMs <= wallMs ? [app] : []));

@@ -1,14 +1,22 @@
-/** Answers the usual `/placement` request in front of the framework: for an app that runs in this region, from a text that is kept until the app changes. */
+/**
+ * A fast path for the most common `/placement` request: a lookup without options, for an app with a healthy machine in
+ * this region. It runs before the HTTP framework, and serves JSON text that is cached until the app changes. For any
+ * other request it returns undefined, and the normal route takes over.
+ */
 import type { DirectAnswer, DirectRoute } from "@patina/api";
 import { PLACEMENT_STATUS } from "@patina/view-io";
 import { LRUCache } from "lru-cache";
 import type { RegionParts } from "../machines/region-parts.js";
 import type { PlacementFinder } from "./placement.js";
 
-/** Prepared texts. Those that were used longest ago are dropped, and prepared again. */
+/** The size of the cache. The least recently used responses are evicted first. */
 const PREPARED_BYTES_MAX = 16 << 20;
+/** The estimated overhead of one cache entry. */
 const ENTRY_BYTES = 300;
-/** Names that need no decoding. An answer from one region is the same wherever the caller is. */
+/**
+ * Matches app names that need no URL decoding. `near` can be ignored, because a response with one region is the same
+ * wherever the client is.
+ */
 const PLAIN = /^\/v1\/apps\/(\w[\w.-]*)\/placement(?:\?near=[a-z][a-z0-9-]*)?$/;
 
 export function directPlacement(finder: PlacementFinder, parts: Pick<RegionParts, "onChanged">): DirectRoute {

@@ -1,6 +1,8 @@
 /**
- * The file `followed.db`: the other regions' machines of the apps that this worker follows, so that it still has them after a restart
- * without any router. The file is only a cache: a damaged one is deleted.
+ * Saves the other regions' machines of the apps that this worker subscribes to ("follows"), in the SQLite file
+ * `followed.db`. After a restart, the worker can then resolve those apps even if no router is reachable. The data comes
+ * from `link.mirror`, the in-memory cache of what the router has sent, where an app's state is called a `part`. The
+ * file is only a cache, so it is deleted and rebuilt after any error.
  */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -18,8 +20,9 @@ import {
 } from "@patina/view";
 
 /**
- * Times are Unix ms. `stale_since` is null while a router keeps the app current, which it did until `current_at`. A large app's changes are
- * appended to `patches`, and its times are those of the last one. Agents of 0.2.0 read only `apps`, so there such an app is stale.
+ * All times are Unix milliseconds. `stale_since` is null while a router is keeping the app up to date; the app was then
+ * current until `link.current_at`. A large app's changes are appended to `patches`, and its last patch has its times.
+ * Agents of 0.2.0 read only `apps`, so a large app is always flagged as stale in that table.
  */
 const SCHEMA = `
   PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -1024;
@@ -29,17 +32,26 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS link (one INTEGER PRIMARY KEY, current_at REAL NOT NULL, regions TEXT NOT NULL);
   PRAGMA synchronous = NORMAL;`;
 
-/** A commit waits for the disk only if it writes the log back or starts it over. From this length on, another thread does both. */
+/**
+ * A commit waits for the disk only if it has to checkpoint or restart the write-ahead log. Another thread does both
+ * once the log has this many pages.
+ */
 const LOG_PAGES_MAX = 1000;
 
-/** A shorter state fits into one page, and is written whole. */
+/** An app whose JSON is shorter than this fits into one page, so it is always written in full rather than patched. */
 const PATCHED_CHARS_MIN = 4096;
-/** An app is written whole again once its patches are as long as it is. Each counts as at least this long, which limits the time of a start. */
+/**
+ * An app is rewritten in full once its patches are as long as the app itself. Each patch counts as at least this long,
+ * which limits how many must be applied at startup.
+ */
 const PATCH_CHARS_MIN = 2048;
 
-/** A crash loses the changes of this time. */
+/** The delay before changes are saved. A crash loses the changes made during this time. */
 const SAVE_AFTER_MS = 500;
-/** A transaction takes no further app after this time. The rest follows at once. */
+/**
+ * After this time, a transaction takes no further apps, so as not to block the thread. The next transaction follows
+ * immediately.
+ */
 const SAVING_MS_MAX = 2;
 /** Without changes, the time of the last contact is saved this often. After a crash, ages are at most this much too high. */
 const CONTACT_EVERY_MS = 30_000;
@@ -49,14 +61,20 @@ export interface FollowedFileOptions {
   readonly log: Pick<Daemon["log"], "warn">;
   readonly source: WorkerSource;
   readonly view: View;
+  /** How long an app's machines remain usable without contact to a router. */
   readonly keepMs: number;
   readonly restartLog: Daemon["restartLogOf"];
 }
 
+/** The saved state of a large app, against which its next patch is computed. */
 interface Patched {
   part: FleetPart;
-  /** `arrived` of its row in `apps`. A patch with another one is left from before an agent of 0.2.0 replaced that row. */
+  /**
+   * The `arrived` value of the app's row in `apps`. A patch with a different base is obsolete, because an agent of
+   * 0.2.0 has since replaced that row.
+   */
   readonly base: number;
+  /** How many more characters of patches may be appended before the app is rewritten in full. */
   charsLeft: number;
 }
 
@@ -66,18 +84,21 @@ export class FollowedFile {
   readonly #options: FollowedFileOptions;
   readonly #path: string;
   readonly #unsaved = new Set<string>();
-  /** Apps in the file, with their state there if that takes patches. */
+  /** The apps in the file. Only apps that are saved as patches have a value. */
   readonly #saved = new Map<string, Patched | undefined>();
   #db: Database | undefined;
   #savedContactMs = -Infinity;
   #timer: NodeJS.Timeout | undefined;
   #dueMs = Infinity;
-  /** The file has failed, and is still there. Its apps must not count as current again. */
+  /**
+   * True if a failed file could not be deleted yet. It must not be reused, or its outdated apps would count as current
+   * again.
+   */
   #isSpoiled = false;
   #isFailing = false;
   #restartingLog: Promise<void> | undefined;
 
-  /** Puts the file's apps into the view. */
+  /** Loads the saved apps into the view, and starts saving changes. */
   constructor(options: FollowedFileOptions) {
     const { dir, source } = options;
     this.#options = options;
@@ -88,7 +109,10 @@ export class FollowedFile {
     source.link.onStanding(() => this.#saveWithin(SAVE_AFTER_MS));
   }
 
-  /** Await it before `close`. The last save would otherwise fail while the other thread has the file, and delete it. */
+  /**
+   * Waits until the other thread has finished with the log. Await it before `close`, or the last save could fail and
+   * delete the file.
+   */
   async settled(): Promise<void> {
     await this.#restartingLog;
   }
@@ -110,7 +134,8 @@ export class FollowedFile {
     const { source, view, keepMs } = this.#options;
     const db = this.#open().exec(SCHEMA);
     const { wallMs, monotonicMs: nowMs } = systemNow();
-    // A clock that was set back must not make an app younger than it is now.
+    // Converts a saved time to the monotonic clock. If the wall clock was set back, the result must still not lie in
+    // the future.
     const local = (ms: number): number => nowMs - Math.max(0, wallMs - ms);
     for (const table of ["apps", "patches"])
       db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
@@ -145,7 +170,7 @@ export class FollowedFile {
     this.#saveWithin(SAVE_AFTER_MS);
   }
 
-  /** Undefined unless it has something that a router would have to tell again. */
+  /** The app's state, or undefined if it has neither regions nor related names, and so is not worth saving. */
   #partOf(app: string): FleetPart | undefined {
     const part = this.#options.source.link.mirror.get(app)?.part;
     return part !== undefined && (part.regions.length > 0 || part.names !== undefined) ? part : undefined;
@@ -171,7 +196,7 @@ export class FollowedFile {
   #restartLongLog(): void {
     const [state] = (this.#db?.pragma("wal_checkpoint(NOOP)") ?? []) as { log: number }[];
     if (state === undefined || state.log < LOG_PAGES_MAX) return;
-    // After a failure the next save tries again, or meets the fault itself.
+    // A failure can be ignored here: the next save either tries again, or runs into the same error itself.
     const goOn = (): void => void (this.#restartingLog = undefined);
     this.#restartingLog = this.#options.restartLog(this.#path).then(goOn, goOn);
   }
@@ -199,14 +224,15 @@ export class FollowedFile {
         const times: Times = [wall(held.atMs), held.staleSinceMs === undefined ? null : wall(held.staleSinceMs)];
         if (!this.#patch(file, app, part, times)) this.#replace(file, app, part, times, wall(mirror.currentAtOf(held)));
       }
-      // The contact vouches only for apps whose changes are in the file.
+      // Advance the contact time only when all changes are saved. Otherwise, an unsaved app would look current after a
+      // crash.
       if (this.#unsaved.size === 0)
         this.#savedContactMs = Math.min(mirror.currentAtMs, ...mirror.lateApps().map(([, atMs]) => atMs));
       db.prepare("REPLACE INTO link VALUES (1, ?, ?)").run(wall(this.#savedContactMs), JSON.stringify(places));
     })();
   }
 
-  /** False if the app has to be written whole. */
+  /** Appends the app's changes as a patch. Returns false if the app has to be written in full instead. */
   #patch(file: Statements, app: string, part: FleetPart, times: Times): boolean {
     const saved = this.#saved.get(app);
     if (saved === undefined) return false;
@@ -225,7 +251,10 @@ export class FollowedFile {
     this.#saved.set(app, isPatched ? { part, base, charsLeft: text.length } : undefined);
   }
 
-  /** After an error the next save begins a new file. */
+  /**
+   * Runs `work`, and returns whether it succeeded. After an error it deletes the file, so that the next save starts a
+   * new one.
+   */
   #orDelete(work: () => void): boolean {
     try {
       work();

@@ -1,4 +1,8 @@
-/** Follows the apps of this region whose names have capitals or dots, so that the DNS finds them without a router. */
+/**
+ * Tracks this region's apps whose names contain capitals or dots, so that the DNS server can find them without a
+ * router. DNS ignores case, so a query for `shop` has to find the app `Shop`. It also has to know that `shop` exists as
+ * a parent name if there is an app `api.shop`. The "spellings" of a lower-case name hold both kinds of information.
+ */
 import type { Daemon } from "@patina/daemon";
 import { AppNames, relatedNames, type Spellings } from "@patina/placement";
 import { appNames } from "../machines/app-list.js";
@@ -32,7 +36,7 @@ export class OwnNames {
     });
   }
 
-  /** The first call begins to load the names. */
+  /** Looks up a lower-case name. The first call starts loading the names in the background. */
   spellingsOf(lower: string): Spellings | undefined {
     if (!this.#isStarted) this.#load();
     return this.#names.spellingsOf(lower);
@@ -42,8 +46,8 @@ export class OwnNames {
     this.#isStarted = true;
     appNames(this.#daemon, this.#detail).then(
       (apps) => {
-        for (const app of this.#isStarted ? [...this.#apps, ...apps] : [])
-          if (relatedNames(app).length > 0) this.#unchecked.add(app);
+        if (!this.#isStarted) return; // The agent has stopped meanwhile.
+        for (const app of [...this.#apps, ...apps]) if (relatedNames(app).length > 0) this.#unchecked.add(app);
       },
       (err: unknown) => this.#daemon.log.warn({ err }, "cannot list the apps whose names have capitals or dots"),
     );

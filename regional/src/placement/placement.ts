@@ -1,6 +1,8 @@
 /**
- * Answers `/placement` at a worker: from its own region if a machine passes there, and otherwise through a router. So programs on the same
- * host have one address. Without any router it answers from the view: its own region, and followed apps as last known.
+ * Serves `/placement` on a worker, so that clients on the same host can resolve any app at one address. If the app has
+ * a healthy machine in the worker's own region, the response comes from that region alone. Otherwise, the worker uses
+ * its view (the cache of the apps that it subscribes to) if the client accepts cached data, or else asks a router. If
+ * no router responds, it returns its own region and the last known machines of other regions.
  */
 import { PatinaClient } from "@patina/api";
 import { appNameProblem, asAppError } from "@patina/base";
@@ -31,20 +33,20 @@ export interface PlacementRequest {
 }
 
 const INSTANCES_MAX = 1000;
-/** Longer than a router takes to ask its regions. */
+/** This is longer than a router needs to query its regions. */
 const ROUTER_TIMEOUT_MS = 3000;
 
 export interface PlacementFinderOptions {
   readonly region: string;
   readonly parts: Pick<RegionParts, "replyOf" | "hasSynced">;
-  /** See `OwnRegion.staleMs`. */
+  /** How long this agent's replica has been stale, or 0 if it is current. See `OwnRegion.staleMs`. */
   readonly staleMs: () => number;
   readonly view: View;
   readonly source: Pick<WorkerSource, "link" | "own" | "ownStanding" | "whyNoRouter">;
-  /** See `OwnRegion.isWholeFleet`. */
+  /** Whether this region is known to be the only one, in a fleet without routers. See `OwnRegion.isWholeFleet`. */
   readonly isWholeFleet: () => boolean;
   readonly rules: EndpointRules;
-  /** No router has answered. */
+  /** Called when no router has responded. */
   readonly onFailure: () => void;
 }
 
@@ -55,22 +57,29 @@ export class PlacementFinder {
     this.#options = options;
   }
 
-  /** This agent has all changes of its region, and the routers have not lost that. */
+  /** True if this agent has all changes of its region, and the region does not count as lost or returning. */
   get isCurrent(): boolean {
     return this.#options.parts.hasSynced() && this.#options.staleMs() === 0 && this.#standing.contact === undefined;
   }
 
+  /**
+   * This worker's assessment of its own region: whether it is lost or returning (`contact`), and whether only a
+   * minority of its agents is left.
+   */
   get #standing(): Pick<PlacedRegion, "contact" | "minority"> {
     const { source } = this.#options;
     return source.ownStanding(source.link.failure === undefined);
   }
 
-  /** What `find` answers from this region alone, if that holds until the app or `isWholeFleet` changes, or `isCurrent` ends. */
+  /**
+   * Returns the response that `find` would give from this region alone, if it can be cached. It stays valid until the
+   * app or `isWholeFleet` changes, or `isCurrent` becomes false.
+   */
   lastingHere(app: string): Placement | undefined {
     const { region, parts, isWholeFleet } = this.#options;
     const { part } = parts.replyOf(app);
     const here = part && placedHere(region, part, 0);
-    // The notes of moves change with time.
+    // Ages and notes about moves change with time, so a response that has either cannot be cached.
     if (here?.ageMs !== 0 || here.moves !== undefined) return undefined;
     const own = this.#placement(app, [here], { complete: isWholeFleet(), missing: [] });
     return own.endpoints?.some(({ health }) => health === "passing") === true ? own : undefined;
@@ -82,9 +91,9 @@ export class PlacementFinder {
     if (this.#options.isWholeFleet()) return this.#inOnlyRegion(app, optionsOf(query));
     if (staleMs() > 0 && this.#follow(app, "own")?.isPending === true) await settled(view, app, "own");
     const placed = isEverywhere ? undefined : this.#here(app);
-    // A router may reach an agent of this region that has what this one lacks.
+    // Skip the local rows if they are too old for the client. A router may reach a more current agent of this region.
     const here = placed !== undefined && placed.ageMs > 0 && !accepts(optionsOf(query), placed) ? undefined : placed;
-    // It is not complete, because the other regions have not been asked.
+    // The local response is incomplete, because the other regions have not been asked.
     const own = here && this.#placement(app, [here], { complete: false, missing: [] });
     const standing = this.#standing;
     if (standing.contact === undefined && own !== undefined && (await this.#serves(own))) return own;
@@ -93,6 +102,7 @@ export class PlacementFinder {
     if (recalled !== undefined) return recalled;
     const answer = link.isSilent ? { reason: link.failure ?? "" } : await this.#askRouters(app, query);
     if (!("result" in answer)) return this.#lastKnown(app, options, answer.reason);
+    // For its own region, the worker's assessment replaces the router's.
     const regions = this.#amended(answer, options, here !== undefined).map((it): PlacedRegion => {
       if (it.region !== region) return it;
       const { contact: _contact, minority: _minority, ...judgedHere } = it;
@@ -103,7 +113,10 @@ export class PlacementFinder {
     return { ...rest, ...this.#placement(app, regions, answer, options) };
   }
 
-  /** In a standalone fleet, the own region's answer is the whole answer. It names the same gaps as a router would. */
+  /**
+   * Builds the response in a standalone fleet, where this region is the only one. It reports the same missing regions
+   * as a router would.
+   */
   #inOnlyRegion(app: string, options: ResolveOptions): Placement {
     const { region, source } = this.#options;
     const { here, failure } = source.own(app, "rows");
@@ -128,7 +141,10 @@ export class PlacementFinder {
     return lacksWrite ? { ...placement, hasWaited: false } : placement;
   }
 
-  /** What a stale worker has borrowed is an answer from memory, with the age of its way. */
+  /**
+   * The app in this worker's region. If a stale worker has read it through a router, it is flagged as cached (`kept`),
+   * and its age includes that detour.
+   */
   #here(app: string): PlacedRegion | undefined {
     const { here, liveAge } = this.#options.source.own(app, "rows");
     if (here === undefined || liveAge === undefined) return here;
@@ -136,7 +152,10 @@ export class PlacementFinder {
     return { ...here, ageMs, source: "kept", grade: here.grade === "live" ? "fresh" : here.grade };
   }
 
-  /** Machines without addresses are enough for an app that has no endpoint in any region, such as the consumer of a queue. */
+  /**
+   * Whether the local region's response is enough, which normally requires a healthy endpoint. Machines without
+   * addresses suffice for an app that has no endpoint in any region, such as a queue consumer.
+   */
   async #serves({ app, regions, endpoints = [] }: Placement): Promise<boolean> {
     const { rules, view } = this.#options;
     if (endpoints.some(({ health }) => health === "passing")) return true;
@@ -146,8 +165,8 @@ export class PlacementFinder {
   }
 
   /**
-   * A router's regions, with what this worker knows better: regions that the router does not reach, and its own rows, which the index
-   * may not list yet.
+   * Improves a router's response with what this worker knows better: cached regions that the router cannot reach, and
+   * the worker's own rows, which the index may not list yet.
    */
   #amended(
     { app, regions, missing }: Placement,
@@ -165,7 +184,10 @@ export class PlacementFinder {
     return [...better, ...regions.filter(({ region }) => !better.some((it) => it.region === region))];
   }
 
-  /** A followed app stays known while the routers are down. A full view only costs that. */
+  /**
+   * Subscribes to the app, so that it stays known while the routers are down. If the view is full, the lookup continues
+   * without a subscription.
+   */
   #follow(app: string, need: Need = "rows"): Seen | undefined {
     try {
       return appNameProblem(app) === undefined ? this.#options.view.peek(app, need) : undefined;
@@ -175,7 +197,7 @@ export class PlacementFinder {
     }
   }
 
-  /** The view's answer, for a caller that accepts its age. */
+  /** Builds the response from the view, if that is complete and the client accepts its age. */
   #recall(
     seen: Seen | undefined,
     { maxAgeMs = 0, requireLive, wait, regions, near }: ResolveOptions,
@@ -192,6 +214,7 @@ export class PlacementFinder {
     return this.#placement(seen.placement.app, kept, { complete: true, missing: [] }, { near });
   }
 
+  /** Builds the incomplete response that is given when no router responds. */
   #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
     const regions = this.#known(app, options, reason);
     const seen = this.#follow(app);
@@ -200,7 +223,9 @@ export class PlacementFinder {
     return this.#placement(app, regions, { complete: false, missing, hasLastWord }, options);
   }
 
-  /** The own region's rows, and the other regions as the view has them. */
+  /**
+   * The regions that are known without asking a router: this worker's own region, and the other regions in the view.
+   */
   #known(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
     const { maxAgeMs = Infinity, requireLive, regions } = options;
     const { region: own } = this.#options;
@@ -226,7 +251,8 @@ export class PlacementFinder {
     const ordered = nearestFirst(all, near ?? ownRegion, (it) => view.regions.get(it));
     const regions = ordered.map((it) => withAtMost(it, INSTANCES_MAX, rules));
     const complete = known.complete && regions.every(isWhole);
-    const result = regions.length > 0 ? "found" : complete ? "absent" : "unknown";
+    const resultIfEmpty = complete ? "absent" : "unknown";
+    const result = regions.length > 0 ? "found" : resultIfEmpty;
     const placement = { app, result, complete, regions, missing: known.missing } as const;
     const { hasLastWord } = known;
     return withEndpoints(
@@ -238,13 +264,15 @@ export class PlacementFinder {
 
   async #askRouters(app: string, query: URLSearchParams): Promise<Placement | { readonly reason: string }> {
     const { region, source, onFailure } = this.#options;
-    // A router always looks everywhere.
+    // `everywhere` is dropped, because a router always searches all regions. Reversing makes the first of any repeated
+    // parameters win.
     const parameters = { near: region, ...Object.fromEntries([...query].reverse()), everywhere: undefined };
     const reasons: string[] = [];
     const ask = async (api: string, signal: AbortSignal): Promise<Placement> => {
       const router = new PatinaClient(api, { timeoutMs: ROUTER_TIMEOUT_MS });
       return router.call(API.getPlacement, { path: { app }, query: parameters, signal });
     };
+    // Decides whether an error is specific to one router, so that the next router is worth trying.
     const isOfOneAgent = (thrown: unknown): boolean => {
       reasons.push(asAppError(thrown).message);
       return asAppError(thrown).code !== "bad-request"; // Another router would refuse an invalid request, too.

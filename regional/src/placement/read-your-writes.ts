@@ -1,19 +1,23 @@
-/** Lets a reader wait, for a limited time, until this agent has a write that another agent of the region accepted. */
+/**
+ * Implements read-your-writes for the `wait=` parameter of lookups. A client that has written through one agent can
+ * pass the write's token to another agent of the region. That agent then delays its response, for a limited time, until
+ * replication has delivered the write.
+ */
 import { AppError, holds, type OriginId, originNode } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { systemNow } from "@patina/system";
 
-/** A write as `/v1/transactions` returns it: `<actor_id>:<version>`. */
+/** Identifies a write. Clients build it from the response of `/v1/transactions`, as `<actor_id>:<version>`. */
 export interface Token {
   readonly origin: OriginId;
   readonly version: number;
 }
 
-/** Concurrent waiting readers. Further ones are refused with `too-many`. */
+/** The most requests that may wait at once. Further requests are rejected with `too-many`. */
 const WAITERS_MAX = 1024;
 /** The longest wait, whatever the reader asks for. */
 const WAIT_MS_MAX = 30_000;
-/** A write arrives within milliseconds, and each check is one map lookup. */
+/** Frequent polling is fine, because a write normally arrives within milliseconds, and each check is one map lookup. */
 const LOOK_EVERY_MS = 4;
 
 export class Waiting {
@@ -46,7 +50,10 @@ export class Waiting {
     return true;
   }
 
-  /** If no write of the origin has arrived yet, its node may still be a known member. */
+  /**
+   * Whether the write's origin (the database that made it) is in this region. If none of its writes has arrived yet,
+   * its node may still be a known member.
+   */
   #isOurs(origin: OriginId): boolean {
     const { store, nodeId } = this.#daemon;
     if (store.held.get(origin) !== undefined) return true;

@@ -1,4 +1,12 @@
-/** Assembles how a worker answers for the whole fleet: the feed of its own region, its link to the routers, and the view of both. */
+/**
+ * Wires together the components with which a worker resolves apps anywhere in the fleet:
+ * - `RegionParts` reads apps from the worker's own replica, and a feed sends their changes to subscribers such as
+ *   routers.
+ * - `WorkerSource` adds the other regions, which it receives over a link (a WebSocket) to a router.
+ * - The view caches the combined result for each app that clients have requested.
+ *
+ * While the worker's replica is stale, it also reads its own region through the router.
+ */
 import { appNameProblem, asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
@@ -42,28 +50,31 @@ export interface WorkerViewOptions {
   readonly vouching: Vouching;
   readonly routers: Routers;
   readonly rules: EndpointRules;
-  /** How long other regions keep their machines without any router. */
+  /** How long the last known machines of other regions are kept while no router is reachable. */
   readonly keepMs: number;
 }
 
 export interface WorkerView {
   readonly parts: RegionParts;
   readonly waiting: Waiting;
-  /** For the links of routers. */
+  /** The feed to which routers subscribe. */
   readonly feed: Feed;
-  /** For callers that watch one app in this region. Unlike routers, they get what a stale worker has borrowed. */
+  /**
+   * The feed for clients that watch one app in this region. Unlike `feed`, it serves a router's data while this worker
+   * is stale.
+   */
   readonly watchFeed: Feed;
   readonly source: WorkerSource;
   readonly view: View;
   readonly watches: Watches;
-  /** All machines of the own region, for the features that list them. */
+  /** All machines of this region, for the features that list them. */
   readonly catalog: CatalogParts;
 }
 
-/** A restart of all routers takes less. */
+/** The delay before `unreachable-routers` is reported. It is long enough for all routers to restart. */
 const FAILING_SECONDS = 30;
 
-/** Everything ends when the agent stops. */
+/** Creates and starts the components. They are closed when the agent stops. */
 export function openWorkerView(options: WorkerViewOptions): WorkerView {
   const { daemon, routers, rules, keepMs } = options;
   const { address, advertise = address } = daemon.config.gossip;
@@ -103,14 +114,20 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   return { parts, waiting, feed, watchFeed, source, view, watches, catalog };
 }
 
-/** Other workers may reach the routers, and then nothing else shows that this worker's lists of far machines get old. */
+/**
+ * The text of `unreachable-routers`. If other workers can reach the routers, only this finding shows that this worker's
+ * data about other regions is ageing.
+ */
 function linkFault({ failure }: WorkerSource["link"]): string | undefined {
   return failure === undefined
     ? undefined
     : `this worker cannot reach any router, so it is serving the last known endpoints of other regions: ${failure}`;
 }
 
-/** A worker that hears few of its peers, while a router reaches a current one, says where its callers' traffic goes. */
+/**
+ * Reports `isolated-worker` while this worker reaches few of its peers, but a router has current data from one. The
+ * text says where the clients' traffic goes.
+ */
 function watchIsolation({ daemon, workers }: WorkerViewOptions, source: WorkerSource, probe: PeerProbe): void {
   const { name } = daemon.store.cluster;
   const isIsolated = (): boolean => workers.cutOffSinceMs !== undefined && source.borrowed.isCurrent;
@@ -140,7 +157,7 @@ function feedOf({ daemon, detail, workers, vouching }: WorkerViewOptions, parts:
         ...(daemon.freshness.staleSinceMs === undefined ? {} : { stale_ms: staleMsOf(daemon) }),
         ...(daemon.freshness.isUneven ? { uneven: true } : {}),
       }),
-      // An agent without a disk cannot catch up, and what it has is better than no answer.
+      // An agent with an unwritable disk cannot catch up, and its old data is better than no response.
       apps: () => (parts.hasSynced() || daemon.store.refusesWrites ? appNames(daemon, detail) : undefined),
       wait: async (token, withinMs) => waiting.until(parseToken(token), withinMs),
     },
@@ -174,6 +191,9 @@ function watchFeedOf(parts: RegionParts, { borrowed }: WorkerSource, generation:
   return feed;
 }
 
+/**
+ * Describes this worker's region to `WorkerSource`. Listeners are called with undefined when all apps may have changed.
+ */
 function ownRegion(
   { daemon, detail, workers, routers }: WorkerViewOptions,
   parts: RegionParts,
@@ -209,7 +229,10 @@ function ownRegion(
   };
 }
 
-/** The catalog has every app, but a stale worker borrows only followed ones. A full view only costs that. */
+/**
+ * Subscribes to an app, and returns a promise if its data is still on the way. The catalog has every app, but a stale
+ * worker gets a router's data only for subscribed apps. If the view is full, the catalog's own data is used.
+ */
 function follow(view: View, app: string): Promise<unknown> | undefined {
   try {
     if (appNameProblem(app) !== undefined || !view.poll(app, "own").isPending) return undefined;
@@ -225,7 +248,7 @@ function ownCatalog(
   { feed, source, view }: Pick<WorkerView, "feed" | "source" | "view">,
 ): CatalogParts {
   const { name } = daemon.store.cluster;
-  // Nothing comes between the two ends, so the link has nothing to check.
+  // Both ends of this link are in the same process, so there is no connection that pings would have to test.
   const config = { ...defaultLinkConfig, pingEveryMs: 1000 };
   return {
     rules,

@@ -1,6 +1,12 @@
 /**
- * Asks the routers which agents publish for this region. So a host finds its region after all its seeds and peers were replaced, an
- * empty agent does not found a region that exists, and a region with two publishers says so.
+ * Regularly asks the routers which agents are publishing for this region. The responses serve four purposes:
+ * - A host can find its region again after all its seeds and peers have been replaced.
+ * - An agent with an empty database does not start a second copy of a region that already exists.
+ * - A region with two publishers, one on each side of a network partition, reports `divided-region`.
+ * - An agent that can reach less than half of its region learns which hosts are still running (the "roll call").
+ *
+ * `OtherAgents` interprets the responses. An "unknown peer" is an agent that the routers list, but that this agent has
+ * no contact with.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
@@ -15,7 +21,9 @@ import type { Witness } from "../machines/host-agent.js";
 import type { Routers } from "./routers.js";
 
 const PAUSE_MIN_MS = 1000;
-/** One agent of a region asks in this time, on average. */
+/**
+ * The average interval between requests from the whole region. Each agent multiplies it by the number of live agents.
+ */
 const PAUSE_MS = 5000;
 const TIMEOUT_MS = 2000;
 
@@ -44,7 +52,10 @@ export class RegionFinder implements Witness {
   readonly #beganMs = systemNow().monotonicMs;
   readonly #stopped = new AbortController();
   readonly #rolls = new Rolls();
-  /** Somebody has wanted the routers' word since they were last asked. */
+  /**
+   * True if `isUndivided` or the roll call has been used since the last request. The routers are then polled more
+   * often.
+   */
   #isWanted = false;
 
   constructor(daemon: Daemon, routers: Routers) {
@@ -53,7 +64,7 @@ export class RegionFinder implements Witness {
     this.#others = new OtherAgents(daemon.joining.beganEmpty);
   }
 
-  /** An empty agent waits for the first answer, or its timeout, before it serves and publishes. */
+  /** Starts polling. An empty agent first waits for one response or its timeout, before it serves and publishes. */
   async start(): Promise<void> {
     this.#daemon.onStop(() => this.#stopped.abort());
     this.#daemon.watchFinding("divided-region", () => this.#fault());
@@ -68,8 +79,8 @@ export class RegionFinder implements Witness {
   }
 
   /**
-   * Throws until a router has answered, and has named no stranger. Otherwise the first heartbeat of an empty agent could replace
-   * the one that shows its region.
+   * For an agent that started empty, throws until a router has responded without listing an unknown peer. Otherwise,
+   * this agent's first heartbeat could overwrite the heartbeat that leads to the existing region.
    */
   async assertMayPublish(): Promise<void> {
     const failure = this.#others.isUnproven ? await this.#look() : undefined;
@@ -77,7 +88,7 @@ export class RegionFinder implements Witness {
     throw failure ?? new AppError("not-ready", "this agent is empty, and the routers know other agents of its region");
   }
 
-  /** A region without routers has nobody to ask. */
+  /** A region without routers has nobody to ask, so it always counts as undivided. */
   isUndivided(): boolean {
     this.#isWanted = true;
     const hasRouters = this.#routers.inOrder(this.#daemon.store.cluster.name).length > 0;
@@ -103,14 +114,15 @@ export class RegionFinder implements Witness {
       if (this.#others.isDoubted || nowMs - lookedMs >= pauseMs) {
         [lookedMs, this.#isWanted] = [nowMs, false];
         await this.#look();
-        // A stranger behind a cut takes its whole timeout, and the routers must go on hearing this agent.
+        // This is not awaited: a peer behind a partition takes the whole timeout, and this agent must stay in the
+        // routers' roll call.
         void this.#callStranger();
       }
       await delay(PAUSE_MIN_MS, undefined, { signal }).catch(() => undefined); // A cancelled wait ends the loop.
     }
   }
 
-  /** Returns the error of the first router if none has answered. */
+  /** Asks all routers, and assesses the first response. If none responds, it returns the first router's error. */
   async #look(): Promise<AppError | undefined> {
     const { name, generation } = this.#daemon.store.cluster;
     const asking = this.#routers.inOrder(name).map(async (api) => {
@@ -129,7 +141,10 @@ export class RegionFinder implements Witness {
     return undefined;
   }
 
-  /** Meeting the agents that the routers named last ends the wait at once, and also while the routers are down. */
+  /**
+   * Rechecks the peers that the routers listed last. An empty agent thus stops waiting as soon as it meets them, even
+   * while the routers are down.
+   */
   #judgeAgain(): void {
     if (this.#others.isDoubted) this.#judge({ apis: this.#others.strangers, ageMs: 0, solePublisherMs: 0 });
   }
@@ -141,7 +156,10 @@ export class RegionFinder implements Witness {
     if (isDoubted !== this.#others.isDoubted) this.#daemon.joining.doubt(!isDoubted);
   }
 
-  /** A newcomer with seeds is not helped: it is not ready until they are right, so that the mistake gets noticed. */
+  /**
+   * Tries to join one of the unknown peers. A new agent with seeds does not do this: it stays unready until its seeds
+   * are right, so that the operator notices the mistake.
+   */
   async #callStranger(): Promise<void> {
     const { config, hasSynced, joining, store } = this.#daemon;
     const hasSeeds = config.gossip.seeds.some((seed) => seed !== (config.gossip.advertise ?? config.gossip.address));
@@ -161,7 +179,7 @@ export class RegionFinder implements Witness {
 
   #fault(): string | undefined {
     const { strangers, isDoubted } = this.#others;
-    // Every newcomer waits for a moment.
+    // Every new agent waits for a moment, which is not worth reporting.
     if (systemNow().monotonicMs - this.#beganMs < PAUSE_MS) return undefined;
     const remedy = "Check that the gossip port is open between them";
     if (isDoubted)

@@ -1,7 +1,8 @@
 /**
- * Follows the members of the global tier, so that all of them can be replaced without a change of `global.apis`. A worker asks
- * the routers that it knows, or its peers while none of these answers, and keeps the list for its next start.
- * A standalone worker learns its first routers in the same ways.
+ * Keeps a worker's list of routers up to date, so that all routers can be replaced without changing `global.apis`. The
+ * worker asks the routers that it knows for their members, or asks a peer while no router responds. It saves the list
+ * in `routers.json` for its next start. A standalone worker, whose fleet has had no routers so far, learns of its first
+ * routers in the same ways.
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -14,9 +15,12 @@ import { BackgroundFile, everySecondsAlone, newSeed, readJsonFile, systemNow } f
 import { z } from "zod";
 import { checkStandalone, type StandaloneCheckOptions } from "./standalone.js";
 
-/** The least pause between two rounds of questions. */
+/** The shortest pause between two rounds of requests. */
 const PAUSE_MIN_SECONDS = 5;
-/** While all is well, a router is asked by one worker of a region in this time, on average. */
+/**
+ * The pause grows with the region's size, so that each router normally gets one request from the whole region in this
+ * time.
+ */
 const PAUSE_PER_MEMBER_MS = 5000;
 const PAUSE_MAX_MS = 3_600_000;
 const TIMEOUT_MS = 2000;
@@ -53,7 +57,10 @@ export class Routers {
     return this.#saysStandalone && this.#list.configured.length + this.#list.learned.length === 0;
   }
 
-  /** The worker is standalone, its copy is current, and its peers know no router either. Only then may it call an app absent. */
+  /**
+   * True if the worker is standalone, its replica is current, and its peers know no router either. Only then may it
+   * report an app as absent by itself.
+   */
   get isWholeFleet(): boolean {
     return this.#isWholeFleet;
   }
@@ -67,7 +74,7 @@ export class Routers {
     return this.#saysStandalone || this.#list.configured.length > 0;
   }
 
-  /** The best one first. Callers with the same key get the same order. */
+  /** The routers' URLs in order of preference. Callers that pass the same key get the same order. */
   inOrder(key: string): string[] {
     return routersInOrder(this.#list, key);
   }
@@ -76,12 +83,12 @@ export class Routers {
     this.#listeners.push(listener);
   }
 
-  /** A request to a router has failed, so the next round comes soon. */
+  /** Brings the next round forward. Call it when a request to a router has failed. */
   noteFailure(): void {
     this.#nextRoundMs = -Infinity;
   }
 
-  /** A router has named these. They count only while no known router answers. */
+  /** Handles the URLs that a router has sent unasked. They are used only while no known router is responding. */
   onIntroduced(apis: readonly string[]): void {
     const { configured, learned, silent } = this.#list;
     this.noteFailure();
@@ -89,17 +96,18 @@ export class Routers {
       this.#use(withRouters(this.#list, apis));
   }
 
-  /** Follows until the agent stops. */
+  /** Loads the saved list, and keeps it up to date until the agent stops. */
   start(agent: Agent): void {
     if (!this.#learnsRouters) return;
     const path = join(agent.config.node_dir, "routers.json");
     const kept = readKept(path);
     if (this.#list.configured.length === 0) {
-      // Installing an old host file again must not make the worker forget that its fleet has routers.
+      // Reinstalling an old join bundle must not make the worker forget that its fleet has routers.
       const known = kept === undefined ? [] : [...kept.configured, ...kept.learned];
       this.#use(withRouters({ ...this.#list, allowsHttp: agent.apiUrl.startsWith("http:") }, known));
     } else if (kept !== undefined && isDeepStrictEqual(kept.configured, this.#list.configured)) {
-      // An operator who changes the configured routers may mean another global tier.
+      // The saved list is used only if `global.apis` is unchanged, because a new value may point to a different global
+      // tier.
       this.#use(withRouters({ ...kept, learned: [] }, kept.learned));
     }
     const file = new BackgroundFile(path, (err) => {
@@ -156,7 +164,8 @@ export class Routers {
     this.#use(afterAnswers(this.#list, answers));
     const peers = agent.members().filter(({ state }) => state === "alive");
     if (answers.size > 0) {
-      // At random, so that the workers of a region do not ask together, and one of them always has a recent list.
+      // The pause is random, so that a region's workers do not all ask at once, and one of them always has a recent
+      // list.
       const pauseMs = Math.min(PAUSE_MAX_MS, peers.length * PAUSE_PER_MEMBER_MS * 2);
       this.#nextRoundMs = systemNow().monotonicMs + this.#rng.float() * pauseMs;
       return;
@@ -165,7 +174,7 @@ export class Routers {
     if (peer !== undefined) await this.#learnFrom(peer.meta.api);
   }
 
-  /** Returns whether the peer has answered. */
+  /** Adds the routers that a peer knows. Returns whether the peer has responded. */
   async #learnFrom(peerApi: string): Promise<boolean> {
     const heard = await this.#ask(peerApi, API.getFleet, fleetDocument);
     if (heard !== undefined) this.#use(withRouters(this.#list, heard.global));
@@ -175,7 +184,8 @@ export class Routers {
   async #askRouters(): Promise<RouterAnswers> {
     const answers = new Map<string, string[]>();
     const asking = [...this.#list.configured, ...this.#list.learned].map(async (api) => {
-      // An address may have passed to a worker, whose members are no routers.
+      // Check that this is still a router. Its address may have been reassigned to a worker, whose members are not
+      // routers.
       if ((await this.#ask(api, API.getIndex, z.object({}))) === undefined) return;
       const answer = await this.#ask(api, API.listMembers, membersDocument);
       if (answer === undefined) return;
@@ -189,7 +199,10 @@ export class Routers {
     return answers;
   }
 
-  /** Undefined after any failure. The border and placements meet the same failures, and report them. */
+  /**
+   * Returns undefined after any failure. Nothing is logged, because publishing and lookups run into the same failures
+   * and report them.
+   */
   async #ask<T>(api: string, route: Route, schema: z.ZodType<T>): Promise<T | undefined> {
     const answer = new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(route);
     return schema.safeParse(await answer.catch(() => undefined)).data;
@@ -207,6 +220,6 @@ function readKept(path: string): RouterList | undefined {
   try {
     return keptList.parse(readJsonFile(path, { code: "config-invalid" }));
   } catch {
-    return undefined; // Without the file, the configuration and the peers remain.
+    return undefined; // Without the file, routers can still be found through the configuration and the peers.
   }
 }

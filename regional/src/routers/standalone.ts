@@ -1,7 +1,8 @@
 /**
- * Checks the operator's statement that a region has no routers. The statement is in each worker's own configuration, so it is out of
- * date on a worker that was down while the fleet gained routers. Such a worker would call every app of another region absent. It
- * therefore asks its peers first: after its start, and again whenever its copy has been stale.
+ * Verifies the setting `global.standalone`, which states that the fleet has one region and no routers. Each worker has
+ * the setting in its own configuration, so it is out of date on a worker that was down while the fleet gained routers.
+ * Such a worker would report every app of another region as absent. A worker therefore asks its peers for routers
+ * before it trusts the setting: after it starts, and again whenever its replica has been stale.
  */
 import { Rng } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -9,7 +10,7 @@ import { everySeconds, newSeed, systemNow } from "@patina/system";
 
 /** How many peers one check asks. */
 const PEERS_ASKED_MAX = 4;
-/** A confirmed statement is checked again this often, because a new router introduces itself to only some of the workers. */
+/** A confirmed setting is rechecked this often, because a new router introduces itself to only some of the workers. */
 const CHECK_EVERY_MS = 5000;
 
 export interface StandaloneCheckOptions {
@@ -42,7 +43,8 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
     if (isAsking || systemNow().monotonicMs < nextCheckMs) return;
     const peers = agent.members().filter(({ state }) => state === "alive" || state === "suspect");
     if (!hasPeerConfirmed) {
-      // Peers that had stopped before this worker did may be running again behind a partition.
+      // Without a peer's confirmation, only a region's sole member may trust the setting. Peers that stopped before
+      // this worker did may be running again behind a partition.
       onResult(peers.length === 0 && agent.store.members.roster().every((node) => node === agent.nodeId));
     }
     if (peers.length === 0) return;
@@ -68,8 +70,9 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
 }
 
 /**
- * A copy counts as current until a member is found to be late, and a region's first host has no seeds to wait for. So after a start, "current"
- * means something only once each member has either proved that its writes are here, or been found late.
+ * Whether each member has either proved that its writes are here, or been found to be late. Until then, a "current"
+ * replica proves nothing after a start: a replica counts as current until a member is found to be late, and a region's
+ * first host has no seeds to wait for.
  */
 function isMeasured(agent: StandaloneCheckOptions["agent"], running: readonly string[]): boolean {
   const stopped = new Set(agent.members().flatMap(({ nodeId, state }) => (state === "left" ? nodeId : [])));

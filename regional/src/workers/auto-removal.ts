@@ -1,4 +1,9 @@
-/** Removes hosts that stay away for longer than the region allows. That is a guess, so each step is one that the host can take back. */
+/**
+ * Removes hosts that stay away for longer than the region's `auto-remove` limit. Only the region's coordinator does
+ * this. It records how long each host has been absent, evicts the host and hides its machines at the limit, and deletes
+ * ("drops") its rows three days later; `AbsenceTracker` decides when each step is due. The host may still be running
+ * behind a network partition, so it can revert every step when it returns (see `own-return.ts`).
+ */
 import type { RowWrite } from "@patina/base";
 import { PATINA } from "@patina/daemon";
 import {
@@ -18,9 +23,9 @@ interface Missed extends MissedHost {
   readonly nodes: readonly string[];
 }
 
-/** Further hosts wait for the next second. */
+/** The most hosts that one tick handles. The others wait for the next second. */
 const HOSTS_AT_ONCE_MAX = 20;
-/** A host whose rows cannot be dropped lets the others go first for this long. */
+/** After a failed write, a host is skipped for this long, so that it does not block the others. */
 const RETRY_AFTER_MS = 30_000;
 
 export class AutoRemoval {
@@ -29,7 +34,10 @@ export class AutoRemoval {
   readonly #witness: Witness;
   readonly #count: AbsenceCount;
   readonly #failedMs = new Map<string, number>();
-  /** An agent that is cut off is no witness of anybody's absence. */
+  /**
+   * When this agent was last in a minority. Absences count only from then on, because an isolated agent cannot tell who
+   * is really away.
+   */
   #cutOffUntilMs = -Infinity;
   #isWriting = false;
 
@@ -41,7 +49,7 @@ export class AutoRemoval {
     workers.onCutOff(() => (this.#cutOffUntilMs = this.#daemon.now().monotonicMs));
   }
 
-  /** Call it every second. */
+  /** Writes the steps that are due. Call it every second. */
   tick(isInCharge: () => boolean): void {
     const seconds = this.#daemon.store.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
     if (seconds === undefined || this.#isWriting || !isInCharge()) return;
@@ -54,7 +62,10 @@ export class AutoRemoval {
     void this.#writeAll(due.slice(0, HOSTS_AT_ONCE_MAX)).finally(() => (this.#isWriting = false));
   }
 
-  /** An operator's drain keeps a worker, because a repair may take days. A former name has no host, and its machines may run. */
+  /**
+   * Lists the absent hosts that may be removed. A worker that an operator has drained is exempt, because a repair may
+   * take days. So is a renamed worker's former name, which has no host, and whose machines may still be running.
+   */
   #missed(): Missed[] {
     const { store } = this.#daemon;
     return [...this.#workers.withAbsentHosts].flatMap((worker) => {
@@ -103,11 +114,15 @@ export class AutoRemoval {
     await events.done(PATINA, { action: "remove", subject: worker }, "it stayed away, so its rows are hidden");
   }
 
-  /** Returns the writes that forget its registrars, unless another host of its name may need them. */
+  /**
+   * Deletes the host's rows. Returns the writes that delete its leases, unless another host with its worker name may
+   * need them.
+   */
   async #dropRows({ nodes, worker }: Missed): Promise<RowWrite[]> {
     const { store, log, events } = this.#daemon;
     const [all, orders] = [store.workerRows.of(worker), store.orders.of(worker)];
-    // A row that another worker wrote goes with the last of the hosts that it may be meant for.
+    // A row that another worker wrote may be meant for any of several hosts (`claimants`), so it is deleted only with
+    // the last of them.
     const isOver = (node: string): boolean =>
       nodes.includes(node) || removedNodes(orders).includes(node) || absenceOf(orders, node)?.droppedIn !== undefined;
     const rows = all.filter(

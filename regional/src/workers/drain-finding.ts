@@ -1,4 +1,8 @@
-/** Reports a drain with who ordered it, when and why, because a forgotten drain is often somebody else's. */
+/**
+ * Reports the finding `drained` while this worker or its region is drained, and so gets no traffic. The text says who
+ * ordered the drain, when and why, because the operator who finds a forgotten drain is often not the one who started
+ * it. These details come from the event log.
+ */
 import { WHOLE_REGION } from "@patina/endpoints";
 import { shellWord, whoText } from "@patina/health";
 import { EVENTS_MAX, readEvents } from "@patina/database";
@@ -6,9 +10,15 @@ import type { HostAgent } from "../machines/host-agent.js";
 import type { Vouching } from "../machines/vouching.js";
 import type { LifeCycle } from "./life-cycle.js";
 
-/** The event is written just before the drain. An older one belongs to an earlier drain. */
+/**
+ * How far before the drain to search for its event. The event is written just before the drain, so an older event
+ * belongs to an earlier drain.
+ */
 const EVENT_BEFORE_MS = 60_000;
-/** The event may arrive after the drain, or may have been pushed out of the record. */
+/**
+ * How long a search result is cached. The event may arrive after the drain, or may already have been dropped from the
+ * log.
+ */
 const SEARCH_EVERY_MS = 30_000;
 
 export function watchDrains(daemon: HostAgent, vouching: Vouching, lifeCycle: LifeCycle): void {
@@ -30,7 +40,10 @@ export function watchDrains(daemon: HostAgent, vouching: Vouching, lifeCycle: Li
   });
 }
 
-/** `subject` is how events name the worker or the region. */
+/**
+ * Returns a function that describes who ordered the drain, when and why. `subject` is the worker's or region's name in
+ * the event log.
+ */
 function drainOrigin(daemon: HostAgent, worker: string, subject: string): () => string {
   const { store } = daemon;
   let known: { readonly atMs: number; readonly text: string; readonly untilMs: number } | undefined;

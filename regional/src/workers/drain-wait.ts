@@ -1,4 +1,8 @@
-/** Waits until a drain has reached the other agents of this region, and the lists of all routers. */
+/**
+ * Waits until a drain has taken effect everywhere, so that a host can be shut down without losing requests. It polls
+ * the region's other agents until they have the drain's record, and the routers until their endpoint lists no longer
+ * contain the drained machines. The drain routes call it when a request has `wait_ms`.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api";
 import { appNameProblem, asAppError } from "@patina/base";
@@ -9,20 +13,23 @@ import { mapLimited } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 
 export interface DrainProgress {
-  /** Agents that still list machines. */
+  /** The URLs of the agents that are still listing drained machines. */
   readonly listing: readonly string[];
-  /** Agents that cannot be asked, each with the reason. */
+  /** An error message for each agent that could not be asked. */
   readonly unasked: readonly string[];
   /** No router could be asked. */
   readonly unconfirmed?: true;
-  /** Members that count as dead. They may run behind a cut, where the caller may reach them. `path` tells whether they have the order. */
+  /**
+   * The members that count as dead. They may be running behind a partition, where the client can still reach them. A
+   * request for `path` shows whether they know of the drain.
+   */
   readonly silent: { readonly apis: readonly string[]; readonly path: string };
 }
 
 export interface DrainWait {
   readonly daemon: Daemon;
   readonly routers: readonly string[];
-  /** A name, or `WHOLE_REGION`. */
+  /** The drained worker's name, or `WHOLE_REGION`. */
   readonly worker: string;
   readonly apps: readonly string[];
   readonly withinMs: number;
@@ -32,11 +39,15 @@ export interface DrainWait {
 const TIMEOUT_MS = 3000;
 const LOOK_EVERY_MS = 100;
 const ASK_AGAIN_AFTER_MS = 1000;
-/** Routers that are down must not hold up a shutdown for long. */
+/** How often to retry if no router responds. Routers that are down must not delay a shutdown for long. */
 const ASKED_AGAIN_MAX = 2;
-/** Routers are asked for so many apps. One link carries the changes of all apps, so the others arrive with them. */
+/**
+ * The most apps that are checked at the routers. One connection carries the changes of all apps, so the others arrive
+ * at the same time.
+ */
 const APPS_MAX = 200;
 
+/** A test of whether the agent at `api` is still listing drained machines. */
 interface Question {
   readonly api: string;
   readonly isListing: (client: PatinaClient) => Promise<boolean>;
@@ -59,7 +70,8 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
   for (let askedAgain = 0; ;) {
     const answers = await mapLimited(open, isOpen);
     open = open.filter((_, at) => answers[at]);
-    // Busy routers may all miss one question. Without any router's word, nothing is known about the other regions' lists.
+    // Retry if no router has responded. They may all have been busy, and without them nothing is known about the other
+    // regions' lists.
     const hasTime = monotonicMs() + ASK_AGAIN_AFTER_MS + TIMEOUT_MS < deadlineMs;
     if (open.length === 0 && isUnconfirmed() && hasTime && askedAgain++ < ASKED_AGAIN_MAX) {
       await delay(ASK_AGAIN_AFTER_MS);
@@ -82,7 +94,9 @@ function pathOf(worker: string): string {
   return worker === WHOLE_REGION ? API.getRegion.path : urlOf(API.getWorker, { path: { name: worker } });
 }
 
-/** An agent's own lists follow its database at once, so its copy of the order is enough. */
+/**
+ * An agent's endpoint lists reflect its database immediately, so it is enough to check that it has the drain's record.
+ */
 function ofMembers({ daemon, worker }: DrainWait): Question[] {
   const path = pathOf(worker);
   const isListing = async (client: PatinaClient): Promise<boolean> =>

@@ -1,4 +1,9 @@
-/** What can be wrong with workers and registrars, for `patina status`, the page and the alerts. */
+/**
+ * Defines the findings (health warnings) about workers, registrars and leases, which appear in `patina status`, the
+ * dashboard and alerts. The daemon calls each function passed to `watchFinding` every second. The function returns the
+ * finding's text, or undefined if all is well. Each agent reports on its own worker, and the region's coordinator also
+ * reports on workers that are gone.
+ */
 import {
   absenceOf,
   isSchedulerLease,
@@ -22,18 +27,21 @@ import type { Workers } from "../machines/workers.js";
 import { type OwnName, RENAME, REPLACED } from "./own-name.js";
 import type { OwnReturn } from "./own-return.js";
 
-/** The region evicts a member after a day. An earlier eviction is an operator's. */
+/**
+ * The region evicts a dead member automatically after a day. An eviction sooner than this must have come from an
+ * operator.
+ */
 const UNASKED_AFTER_MS = 23 * 3_600_000;
 const NAMED_MAX = 5;
-/** The registrar's log has all of them. */
+/** The most problems of a registrar that a finding quotes. The registrar's log has all of them. */
 const PROBLEMS_NAMED_MAX = 2;
-/** A host has gone down after this time, or has booted and resumed. */
+/** Within this time, a host that drained itself for a shutdown should have stopped, or have rebooted and resumed. */
 const SHUTDOWN_MS_MAX = 180_000;
-/** A script that re-images a drained host has resumed it after this time. */
+/** Within this time, a script that re-images a drained host should have resumed it. */
 const INHERITED_MS_MAX = 3_600_000;
-/** A returning worker normally catches up sooner, which needs no report. */
+/** The delay before `unconfirmed-worker` is reported. A returning worker normally catches up sooner. */
 const UNCONFIRMED_AFTER_SECONDS = 3;
-/** A table without an index on its worker column is read whole. */
+/** How long to cache which workers have machines. The query scans the whole table if the worker column has no index. */
 const READ_EVERY_MS = 30_000;
 
 export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouching, lifeCycle: LifeCycle): void {
@@ -93,7 +101,7 @@ export function watchWorkers(daemon: HostAgent, workers: Workers, vouching: Vouc
   watchDrains(daemon, vouching, lifeCycle);
 }
 
-/** What each agent reports about the other hosts with its worker's name, and about its own rows. */
+/** Registers the findings about other hosts that have or had this agent's worker name, and about its own rows. */
 export function watchOwnHost(daemon: HostAgent, vouching: Vouching, ownName: OwnName, ownReturn: OwnReturn): void {
   const { worker } = daemon.store.owners.self;
   const name = shellWord(worker);
@@ -111,6 +119,7 @@ export function watchOwnHost(daemon: HostAgent, vouching: Vouching, ownName: Own
       : `machines of a former host with this worker's name get no traffic: ${named(ids, ", ")}. If they run here, write them again, or run \`patina workers resume ${name} --adopt\`. Otherwise, delete them with \`patina workers remove ${name} --former\``;
   });
   daemon.watchFinding("inherited-drain", () => {
+    // The `tenure` record says when this host got its worker name.
     const { drain, [`tenure/${daemon.nodeId}` as const]: tenure } = daemon.store.orders.of(worker);
     const isInherited = drain !== undefined && tenure !== undefined && drain.atMs < tenure.atMs;
     return isInherited && daemon.now().wallMs - tenure.atMs > INHERITED_MS_MAX
@@ -126,8 +135,9 @@ export function watchOwnHost(daemon: HostAgent, vouching: Vouching, ownName: Own
 }
 
 /**
- * `status` names a dead worker until the region evicts it. Nobody has confirmed that its host is gone, though: it may only be cut off. So
- * this finding takes over at that very moment.
+ * Registers `hidden-machines`. `status` reports a dead worker only until the region evicts it, although the host may
+ * merely be behind a network partition. This finding takes over at the moment of the eviction, so that the problem
+ * never disappears from `status`.
  */
 function watchHidden(daemon: HostAgent, workers: Workers, vouching: Vouching, lifeCycle: LifeCycle): void {
   const { members } = daemon.store;
@@ -150,7 +160,10 @@ function watchHidden(daemon: HostAgent, workers: Workers, vouching: Vouching, li
   });
 }
 
-/** Every agent that demotes a worker reports it in the same words, so `status` prints one line for all of them. */
+/**
+ * Registers `unconfirmed-worker`. Every agent that avoids a worker uses the same text, so `status` prints one line for
+ * all of them.
+ */
 function watchUnconfirmed(daemon: HostAgent, vouching: Vouching): void {
   const demoted = new WithMachines(daemon, vouching);
   const text = (): string | undefined => {
@@ -165,7 +178,7 @@ function watchUnconfirmed(daemon: HostAgent, vouching: Vouching): void {
   daemon.watchFinding("unconfirmed-worker", text, UNCONFIRMED_AFTER_SECONDS);
 }
 
-/** The names of this worker's lapsed leases of one kind that still cover rows. */
+/** The names of this worker's expired leases of one kind that still cover rows. */
 function lapsedWithRows(
   store: HostAgent["store"],
   vouching: Vouching,
@@ -205,7 +218,11 @@ function silentRegistrars({ store }: HostAgent, vouching: Vouching): string | un
   return `no registrar is sending heartbeats for this worker's ${sources} machines, so they count as unhealthy. ${remedy}`;
 }
 
-/** One agent reports each silent cluster: the holder of its lease, or after the lapse the coordinator. All releases in a region must agree on this. */
+/**
+ * Describes the Kubernetes clusters whose registrar has stopped renewing its lease. Exactly one agent reports each
+ * cluster: the lease's holder, or the coordinator once the lease has expired or the holder is unreachable. All releases
+ * in a region must agree on this rule.
+ */
 function silentClusters({ store }: HostAgent, workers: Workers, lifeCycle: LifeCycle): string | undefined {
   const leases = store.registrars.of(NO_WORKER);
   const isOwn = ({ isLapsed, boot: holder }: RegistrarState): boolean =>
@@ -230,12 +247,16 @@ function removalOf(workers: readonly string[], region: string): string {
   return `patina workers remove ${workers.slice(0, NAMED_MAX).map(shellWord).join(" ")} --region ${region} --dry-run`;
 }
 
+/** Joins the first `max` names, and says how many more there are. */
 export function named(names: readonly string[], separator: string, max = NAMED_MAX): string {
   const more = names.length - max;
   return names.slice(0, max).join(separator) + (more > 0 ? `, and ${more} more` : "");
 }
 
-/** Finds out which workers have machines: when the workers or their orders change, and otherwise now and then. */
+/**
+ * Caches which of some workers have machines. The cache expires when workers or their administrative state change, or
+ * after `READ_EVERY_MS`.
+ */
 class WithMachines {
   readonly #daemon: HostAgent;
   #last: { readonly atMs: number; readonly found: readonly string[] } | undefined;

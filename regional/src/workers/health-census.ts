@@ -1,6 +1,9 @@
 /**
- * Counts the region's passing, failing and silent machines, and finds the apps that have no passing one. The agent in charge counts all the
- * time, and another one while it is asked. Both count in short slices, so that no change waits for them.
+ * Counts the region's healthy, failing and unreachable machines, and finds its unhealthy apps (`hurt` in the API):
+ * those that should be serving, but have no healthy machine. The results feed `patina status`, the dashboard and the
+ * metrics. The region's coordinator counts continuously, and any other agent only while it is being asked. After one
+ * round over all apps, only changed apps are recounted. The work is done in short time slices, so that it does not
+ * delay replication or lookups.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { appNameProblem } from "@patina/base";
@@ -26,22 +29,27 @@ import { appsOn, workerColumns } from "../machines/machines.js";
 import type { Vouching } from "../machines/vouching.js";
 import { named } from "./findings.js";
 
+/** The normal pace: how long to count in each second, and how long to pause between slices. */
 const IN_EACH_SECOND = { workMs: 20, pauseMs: 20 };
-/** Somebody waits for the result. */
+/** The faster pace that applies for `HURRY_FOR_MS` after a request, because someone is waiting for the result. */
 const WHILE_ASKED = { workMs: 250, pauseMs: 2 };
 const HURRY_FOR_MS = 10_000;
-/** An agent that is not in charge keeps its count so long after a question. */
+/** How long an agent other than the coordinator keeps counting after the last request. */
 const KEEP_FOR_MS = 600_000;
-/** A question waits so long for the count to catch up. */
+/** How long a request waits for the count to catch up. */
 const ANSWER_WITHIN_MS = 400;
 const LOOK_EVERY_MS = 10;
-/** A busy region always has a few changed apps that wait. */
+/**
+ * A result still counts as complete with this many apps waiting for a recount, because a busy region always has a few.
+ */
 const LAGGING_APPS_MAX = 100;
-/** One step of the count. */
+/** The number of rows that one step counts. */
 const PAGE_ROWS = 100;
 /** With more changed apps or workers waiting, all apps are counted again instead. */
 const WAITING_MAX = { apps: 50_000, workers: 1000 };
-/** A new app fails until its first check has passed. */
+/**
+ * How long an app must be failing before it is reported, because every new app fails until its first check succeeds.
+ */
 const WARN_AFTER_MS = 15_000;
 
 export interface CensusInputs {
@@ -51,20 +59,20 @@ export interface CensusInputs {
   readonly isInCharge: () => boolean;
   /** The workers that are down, drained or removed. Their apps are counted first. */
   readonly unwell: () => readonly string[];
-  /** Every app that a row names. */
+  /** Lists every app that appears in a row. */
   readonly apps: () => Promise<readonly string[]>;
 }
 
 type HurtApps = Answer<typeof API.listHurtApps>;
 
 export interface HealthWatch {
-  /** Counts what has changed, and begins a count if this agent has none. */
+  /** Brings the count up to date, starting one if necessary, and returns the unhealthy apps. */
   readonly countHurt: () => Promise<HurtApps>;
-  /** Undefined unless this agent is in charge. */
+  /** Returns the unhealthy apps found so far, without waiting. Undefined unless this agent is the coordinator. */
   readonly knownHurt: () => HurtApps | undefined;
 }
 
-/** Ends when the agent stops. */
+/** Starts the count, which runs until the agent stops. */
 export function watchHealth(inputs: CensusInputs): HealthWatch {
   const { daemon, vouching, isInCharge } = inputs;
   let census: Census | undefined;
@@ -109,7 +117,10 @@ export function watchHealth(inputs: CensusInputs): HealthWatch {
   return { countHurt, knownHurt: () => ofRegion()?.hurt };
 }
 
-/** Sums over a region's agents must count each machine once, so only the agent in charge reports. */
+/**
+ * Registers the metrics and the finding `failing-apps`. Only the coordinator reports them, so that a sum over a
+ * region's agents counts each machine once.
+ */
 function reportChecks(daemon: Daemon, census: () => Census | undefined): void {
   watchMachines(daemon.metrics.registry, {
     machines: () => census()?.totals,
@@ -125,15 +136,16 @@ function reportChecks(daemon: Daemon, census: () => Census | undefined): void {
 
 class Census {
   readonly #inputs: CensusInputs;
-  /** Only apps with a counted machine. */
+  /** The machine counts of each app that has at least one counted machine. */
   readonly #byApp = new Map<string, AppHealth>();
   readonly #failingSinceMs = new Map<string, number>();
-  /** The apps that are meant to serve, and have no passing machine. */
+  /** The apps that are meant to serve but have no healthy machine, each with the cause. */
   readonly #hurt = new Map<string, Cause>();
   readonly #totals = { ...NO_MACHINES };
   readonly #changed = new Set<string>();
+  /** The workers whose apps have to be recounted. */
   readonly #workers = new Set<string>();
-  /** The rest of a round over all apps. */
+  /** The apps that remain in the current round over all apps. */
   #round: string[] = [];
   #isRoundDue = true;
   #isListing = false;
@@ -145,7 +157,7 @@ class Census {
     this.noteWorkers(inputs.unwell());
   }
 
-  /** Whether all apps are counted, except for so many that have just changed. */
+  /** Whether the count is up to date, apart from at most `apps` recently changed apps. */
   isWithin(apps: number): boolean {
     const isInRound = this.#isRoundDue || this.#isListing || this.#round.length > 0;
     return !isInRound && this.#workers.size === 0 && this.#changed.size <= apps;
@@ -177,7 +189,7 @@ class Census {
     else this.#isRoundDue = true;
   }
 
-  /** Undefined stands for all. */
+  /** Schedules a recount of these workers' apps, or of all apps if `workers` is undefined. */
   noteWorkers(workers: readonly string[] | undefined): void {
     if (workers === undefined || this.#workers.size + workers.length > WAITING_MAX.workers) this.#isRoundDue = true;
     else for (const worker of workers) this.#workers.add(worker);
@@ -231,7 +243,8 @@ class Census {
     let health = NO_MACHINES;
     const trouble = new AppTrouble();
     for (const instances of scanInstances(daemon.store, app, PAGE_ROWS)) {
-      // Notes of moves concern the whole app. Each region counts the rows that it has.
+      // Moves between regions are ignored here, because resolving them needs the whole app. Each region counts the rows
+      // that it has.
       const { hosts, out } = vouching.about(instances, workerColumns(daemon.store));
       const region = { region: "", instances, hosts, ...(out && { out }) };
       health = healthOf(listMachines([region], rules), health);
@@ -239,7 +252,7 @@ class Census {
       yield true;
     }
     this.#record(app, health);
-    // No caller can ask for an app with an impossible name, and `unpublishable-apps` reports it.
+    // Apps with invalid names are skipped: no client can request them, and `unpublishable-apps` already reports them.
     const { cause } = trouble;
     if (cause === undefined || appNameProblem(app) !== undefined) this.#hurt.delete(app);
     else this.#hurt.set(app, cause);

@@ -1,4 +1,8 @@
-/** Answers which apps of this region are hurt. The agent in charge has counted them already, so others ask it first. */
+/**
+ * Serves the list of this region's unhealthy apps (`hurt` in the API), which should be serving but have no healthy
+ * machine. The region's coordinator counts them continuously, so any other agent forwards the request to it. An agent
+ * counts for itself only if the coordinator does not respond.
+ */
 import { PatinaClient, serve } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -9,7 +13,9 @@ import type { Detail } from "../machines/detail.js";
 import { type HealthWatch, watchHealth } from "./health-census.js";
 import type { WorkerParts } from "./worker-parts.js";
 
-/** A router waits two seconds, and this agent needs the rest to count by itself. */
+/**
+ * A router waits two seconds for the response. This timeout leaves enough of that for this agent to count for itself.
+ */
 const IN_CHARGE_ANSWERS_MS = 800;
 
 interface Parts {
@@ -19,7 +25,10 @@ interface Parts {
   readonly endpointRules: EndpointRules;
 }
 
-/** Also begins the count. Returns what this agent knows without being asked. */
+/**
+ * Adds the route and starts the count. Returns a function that gives the latest result if this agent is the
+ * coordinator.
+ */
 export function serveHealth(app: Hono, { daemon, workers, detail, endpointRules }: Parts): HealthWatch["knownHurt"] {
   const health = watchHealth({
     daemon,
@@ -39,7 +48,10 @@ export function serveHealth(app: Hono, { daemon, workers, detail, endpointRules 
   return health.knownHurt;
 }
 
-/** Undefined if this agent has the lowest id itself, or if that member does not answer. */
+/**
+ * Asks the live member with the lowest node id. Returns undefined if that is this agent, or if the member does not
+ * respond.
+ */
 async function askInCharge(daemon: Daemon): Promise<Answer<typeof API.listHurtApps> | undefined> {
   const lower = daemon.members().filter(({ state, nodeId }) => state === "alive" && nodeId < daemon.nodeId);
   if (lower.length === 0) return undefined;

@@ -1,4 +1,8 @@
-/** The routes by which registrars and users' schedulers renew and release their leases. */
+/**
+ * The routes with which registrars and users' schedulers renew and release their leases. A lease shows that its holder
+ * is still keeping its machine rows up to date; when it expires, those machines count as unhealthy. A lease's name is
+ * called its `source`. This file validates the requests, and `OwnRegistrars` holds the leases.
+ */
 import { bodyOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -13,7 +17,7 @@ import {
 import type { Context, Hono } from "hono";
 import type { OwnRegistrars } from "./own-registrars.js";
 
-/** `self` is this agent's worker. */
+/** `self` is the name of this agent's worker. */
 export function addLeaseRoutes(app: Hono, registrars: OwnRegistrars, self: string): void {
   serve(app, API.renewRegistrar, async (c) => {
     const [source, report] = [sourceOf(c, self), await bodyOf(c, API.renewRegistrar)];
@@ -27,6 +31,10 @@ export function addLeaseRoutes(app: Hono, registrars: OwnRegistrars, self: strin
   });
 }
 
+/**
+ * Returns the lease name from the request. Throws if the name is invalid, or if the request is meant for another
+ * worker.
+ */
 function sourceOf(c: Context, self: string): string {
   const [source, worker] = [c.req.param("source") ?? "", c.req.query("worker") ?? self];
   if (worker !== self) {

@@ -1,4 +1,9 @@
-/** Drains, resumes and removes workers. Each order is one replicated write, which any agent of the region can make. */
+/**
+ * Carries out an operator's commands on workers: drain, resume, remove and adopt. Each command is recorded as an
+ * "order", a replicated row of administrative state in `_patina_orders`, which any agent of the region can write. To
+ * "lift" an order is to clear it. In an adoption, a host takes over the machine rows of former hosts that had the same
+ * worker name.
+ */
 import { AppError, asAppError, ERRORS, type RowWrite } from "@patina/base";
 import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
 import { deletionOf, type WorkerRow } from "@patina/database";
@@ -8,7 +13,7 @@ import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
 import { inTransactions, writeRows } from "./write-rows.js";
 
-/** A host that hears of the order later no longer knows what its operator has seen. */
+/** An adoption order expires after this time, because by then the rows may no longer be those that the operator saw. */
 const ADOPTION_MS_MAX = 3_600_000;
 const ADOPTED_AT_ONCE_MAX = 500;
 
@@ -29,14 +34,17 @@ export class LifeCycle {
     this.#vouching = vouching;
   }
 
-  /** Work that one agent does for its region falls to the running agent with the lowest id. */
+  /**
+   * Whether this agent does the region-wide tasks. The coordinator is the running agent with the lowest id, provided
+   * that it has caught up and is not in a minority.
+   */
   get isInCharge(): boolean {
     const { nodeId, hasSynced } = this.#daemon;
     const isFirst = this.#daemon.members().every((it) => it.state !== "alive" || it.nodeId >= nodeId);
     return isFirst && hasSynced && this.#workers.cutOffSinceMs === undefined;
   }
 
-  /** Throws `member-unknown`, so that a typo drains nothing in silence. */
+  /** Throws `member-unknown` for an unknown worker, so that draining a mistyped name does not appear to succeed. */
   assertKnown(worker: string): void {
     const { store } = this.#daemon;
     const isNamed = this.#workers.agentsOf(worker).length > 0 || store.orders.all().has(worker);
@@ -56,11 +64,18 @@ export class LifeCycle {
     await writeRows(this.#daemon, this.#liftings(worker, kinds));
   }
 
+  /**
+   * Records that the worker is moving to another region, so that its machines keep their traffic while its agent is
+   * stopped.
+   */
   async awaitTransfer(worker: string): Promise<void> {
     await this.order(worker, "transfer", this.#workers.nodesOf(worker));
   }
 
-  /** The removal of an earlier host with this name stays. An absent host's time counts from the beginning. */
+  /**
+   * Ends the worker's drain, shutdown, transfer or removal. An earlier host with this name stays removed. If the host
+   * is absent, the time until its automatic removal starts again.
+   */
   async resume(worker: string): Promise<void> {
     const isRemoved = this.#vouching.orderFor(worker) === "removed";
     const removal = isRemoved ? ["removal" as const, ...this.#inForce(worker, "clearing/")] : [];
@@ -69,8 +84,9 @@ export class LifeCycle {
   }
 
   /**
-   * Orders the name's present host to write former hosts' rows again, which makes them its own. No other agent may write them. Returns
-   * that host's node if it can obey at once. Throws `bad-request` while two hosts run.
+   * Orders the host that holds the worker name to rewrite the former hosts' rows, which makes them its own. No other
+   * agent may write those rows. Returns that host's node if it can do so immediately. Throws `bad-request` while
+   * several hosts are running with the name.
    */
   async adopt(worker: string): Promise<string | undefined> {
     const [running, ...others] = this.#running(worker);
@@ -86,7 +102,7 @@ export class LifeCycle {
     return running !== undefined && this.#hasTakenOver(worker, holder) ? holder : undefined;
   }
 
-  /** Call it every second. It obeys an adoption that is meant for this host. */
+  /** Carries out an adoption order that is addressed to this host. Call it every second. */
   tick(): void {
     const { store, nodeId, hasSynced, log } = this.#daemon;
     const [{ worker }, kind] = [store.owners.self, `adoption/${nodeId}`] as const;
@@ -101,7 +117,10 @@ export class LifeCycle {
       .finally(() => (this.#isAdopting = false));
   }
 
-  /** Until then, a former host still vouches for its rows, and none of them would be adopted. */
+  /**
+   * Whether `node` holds the worker name, and no former host still gets traffic. Before that, an adoption would find no
+   * rows to adopt.
+   */
   #hasTakenOver(worker: string, node: string): boolean {
     const hosts = this.#daemon.store.workerRows.hosts(worker);
     const holder = holderAt(hosts, Infinity);
@@ -109,7 +128,10 @@ export class LifeCycle {
     return holder?.nodes.includes(node) === true && !others.some((other) => this.#workers.vouches(other));
   }
 
-  /** A batch that is refused is halved, so that neither its size nor one bad row holds the others back. `status` goes on naming such a row. */
+  /**
+   * Rewrites the rows in batches. A rejected batch is split in half, so that neither its size nor one bad row blocks
+   * the other rows. `status` continues to report a row that could not be adopted.
+   */
   async #rewrite(rows: readonly WorkerRow[]): Promise<void> {
     const { store, log } = this.#daemon;
     const size = Math.min(ADOPTED_AT_ONCE_MAX, Math.ceil(rows.length / 2));
@@ -141,7 +163,10 @@ export class LifeCycle {
     ]);
   }
 
-  /** The same for the other hosts of a running worker's name. Throws `bad-request` if none runs. */
+  /**
+   * Evicts the former hosts of a running worker's name, and deletes their rows. Throws `bad-request` if no host with
+   * the name is running.
+   */
   async removeFormer(worker: string): Promise<Removed> {
     const { store } = this.#daemon;
     const running = this.#running(worker);
@@ -157,7 +182,8 @@ export class LifeCycle {
       .filter(isFormer)
       .flatMap((host) => host.nodes);
     if (nodes.length === 0) return { evicted: 0, rows: 0 };
-    // A restore deletes all of a worker's rows up to the time of its removal, so that time must not move.
+    // Keep the existing removal time. A restore deletes all of a worker's rows up to that time, so a later time would
+    // include the running host's rows.
     return this.#remove(
       worker,
       nodes,
@@ -193,6 +219,7 @@ export class LifeCycle {
     return this.#workers.heardOf(worker);
   }
 
+  /** The worker's current orders whose kind begins with `prefix`. */
   #inForce(worker: string, prefix: OrderKind): OrderKind[] {
     return Object.keys(this.#daemon.store.orders.of(worker)).filter((kind): kind is OrderKind =>
       kind.startsWith(prefix),

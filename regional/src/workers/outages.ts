@@ -1,4 +1,7 @@
-/** Tells the record of outages which of the region's workers are down. */
+/**
+ * Supplies the region's workers to `recordOutages`, which records when each outage begins and ends. Only the region's
+ * coordinator reports, so that each outage is recorded once.
+ */
 import { type Daemon, recordOutages } from "@patina/daemon";
 import type { Down } from "@patina/endpoints";
 import type { Workers } from "../machines/workers.js";
@@ -9,14 +12,17 @@ export function recordWorkerOutages(daemon: Daemon, { workers, lifeCycle }: Work
   recordOutages(daemon, "worker", () => (lifeCycle.isInCharge ? { down: downIn(daemon, workers), isUp } : undefined));
 }
 
-/** An evicted host or a former name is no news. A restart is no outage either, since its worker is not down for a minute. */
+/**
+ * Lists the workers that are down, and since when. Evicted hosts and former names are not new outages, so they are
+ * skipped. A restart does not appear either, because a cleanly stopped worker counts as down only after a minute.
+ */
 function downIn(daemon: Daemon, workers: Workers): Down[] {
   const { monotonicMs, wallMs } = daemon.now();
   return [...workers.down].flatMap(([name, { exclusion, state }]) => {
     if (exclusion !== undefined && exclusion !== "left") return [];
     const agoMs = workers.agentsOf(name).flatMap(({ node, departure }) => {
       const absence = workers.absenceOf(node);
-      // A recorded departure may be older than this process.
+      // The departure record may show that the outage began before this process started.
       return absence === undefined ? [] : Math.max(monotonicMs - absence.sinceMs, departure?.agoMs ?? 0);
     });
     return agoMs.length === 0 ? [] : { name, sinceMs: wallMs - Math.min(...agoMs), isStopped: state === "left" };

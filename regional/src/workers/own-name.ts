@@ -1,4 +1,9 @@
-/** Gives this agent its worker's name in the region's records, and keeps it from acting for that name while an older host has it. */
+/**
+ * Claims this agent's worker name, such as `iad-2`, in the region's replicated records. Several hosts can have the same
+ * name, for example when a host is replaced, and the name then belongs to the oldest host that is up. While another
+ * host holds the name, this agent rejects writes. Each host's name record, the entry `tenure/NODE` in `_patina_orders`,
+ * says when the host got the name, and when it took the name over from another host.
+ */
 import { AppError, hlcToMs, type RowWrite, type Write, witnessedMsOf } from "@patina/base";
 import { holderAt, HOST_STATES, withTakeover } from "@patina/endpoints";
 import { shellWord } from "@patina/health";
@@ -15,10 +20,10 @@ export class OwnName {
   readonly #daemon: Inputs;
   readonly #workers: Workers;
   readonly #worker: string;
-  /** The region did not know this node when its agent started. */
+  /** True if the region did not know this node when the agent started. */
   readonly #isNew: boolean;
   #isWriting = false;
-  /** Once this is true, nothing that happens to the name makes the agent unready. */
+  /** Once this is true, a later name conflict does not make the agent unready. */
   #hasSettled = false;
 
   constructor(daemon: Inputs, workers: Workers) {
@@ -29,34 +34,37 @@ export class OwnName {
     this.#isNew = !store.workers.all().has(nodeId) && store.orders.of(this.#worker)[`tenure/${nodeId}`] === undefined;
   }
 
-  /** The other nodes with this name whose agents run. */
+  /** The other reachable nodes that have this agent's worker name. */
   get runningNamesakes(): string[] {
     return this.#workers.heardOf(this.#worker).filter((node) => node !== this.#daemon.nodeId);
   }
 
   /**
-   * A scheduler writes, and a script drains, as soon as `/readyz` allows. So the name has to be recorded first, and a new agent has to hold
-   * it. An agent that cannot write becomes ready all the same.
+   * Why the name keeps this agent from being ready. Schedulers start writing, and scripts start draining, as soon as
+   * `/readyz` succeeds. The name must therefore be recorded first, and a new agent must also hold it. An agent that
+   * cannot write becomes ready regardless.
    */
   get unreadyReasons(): string[] {
     const { store, hasSynced } = this.#daemon;
     if (this.#hasSettled || !hasSynced) return [];
     const isRecording = this.#isUnnamed || (this.#isNew && (this.#isWriting || this.#due().length > 0));
-    const reason = (this.#isNew ? this.dispute?.message : undefined) ?? (isRecording ? this.#recording : undefined);
+    const conflict = this.#isNew ? this.dispute?.message : undefined;
+    const reason = conflict ?? (isRecording ? this.#recording : undefined);
     this.#hasSettled = reason === undefined || store.refusesWrites;
     return this.#hasSettled || reason === undefined ? [] : [reason];
   }
 
-  /** Why this agent may not act for its worker; undefined if the name is its own. */
+  /** The error that explains why this agent may not act for its worker. Undefined if it holds the name. */
   get refusal(): AppError | undefined {
     const { store, nodeId } = this.#daemon;
     if (HOST_STATES[this.#workers.stateOf(nodeId)].writes && !this.#workers.isReplaced) return undefined;
-    // The disk's own refusal says more.
+    // If an unwritable disk prevents recording the name, let the write fail with the disk's error, which is more
+    // useful.
     if (store.refusesWrites) return this.dispute;
     return this.dispute ?? new AppError("not-ready", this.#recording, { hint: "Try again in a moment." });
   }
 
-  /** Set while another host has the name. */
+  /** The error to report while another host holds the name. */
   get dispute(): AppError | undefined {
     if (this.#workers.isReplaced) return new AppError("not-owner", REPLACED, { hint: RENAME });
     const elder = this.#workers.elderHolder;
@@ -68,7 +76,10 @@ export class OwnName {
     });
   }
 
-  /** Its registrar would otherwise overwrite and delete the other host's rows. Orders, tokens and the like belong to no worker. */
+  /**
+   * Rejects a write unless this agent holds its name. Its registrar would otherwise overwrite and delete the other
+   * host's rows. Internal records such as drains and tokens belong to no worker, and are always allowed.
+   */
   assertMayWrite(write: Write): void {
     const { refusal } = this;
     if (refusal === undefined) return;
@@ -78,10 +89,13 @@ export class OwnName {
     if (write.kind !== "rows" || !write.rows.every(isOfEngine)) throw refusal;
   }
 
-  /** Call it every second, and after news of workers. Its writes fail until the agent accepts any. */
+  /**
+   * Writes any name records that are due. Call it every second, and whenever workers change. The writes fail until the
+   * agent accepts writes at all.
+   */
   tick(): void {
     const rows = this.#isWriting ? [] : this.#due();
-    // An agent that nobody asks still counts as having been ready.
+    // Reading the getter updates `#hasBeenReady`, which must happen even if nobody requests `/readyz`.
     if (rows.length === 0) return void this.unreadyReasons;
     this.#isWriting = true;
     void writeRows(this.#daemon, rows)
@@ -105,19 +119,20 @@ export class OwnName {
     const { store, nodeId } = this.#daemon;
     const [worker, kind] = [this.#worker, `tenure/${nodeId}`] as const;
     const tenure = store.orders.of(worker)[kind];
-    // Later than every row that is here, whatever this host's clock says.
+    // Use a time after every row in the replica, even if this host's clock is behind.
     const nowMs = Math.max(Math.floor(witnessedMsOf(this.#daemon.now())), hlcToMs(store.highWater()) + 1);
     const naming = store.workers.naming(nodeId, worker);
     if (naming.length > 0) {
-      // A host that has lost its disk would otherwise record itself as new.
+      // Catch up first. A host that has lost its disk would otherwise record itself as a new host.
       if (!this.#daemon.hasSynced) return [];
-      // A rollback may take the name back, and keeps the tenure.
+      // A restore can revert the row with the node's name, but keeps its `tenure` record. The host is not new in that
+      // case.
       const isNew = (tenure === undefined || store.workers.all().has(nodeId)) && this.#workers.isDistinct;
       return isNew ? [...naming, store.orders.ordering(worker, kind, nowMs, [])] : naming;
     }
     const hosts = store.workerRows.hosts(worker);
     const own = hosts.find(({ nodes }) => nodes.includes(nodeId));
-    // Two removed hosts of one name would take it from each other without end.
+    // A removed host never takes over, or two removed hosts would take the name from each other for ever.
     if (own === undefined || hosts.length === 1 || this.#workers.stateOf(nodeId) === "removed") return [];
     const isTakingOver = holderAt(hosts, Infinity) !== own && this.#isFirstToRun();
     return [
@@ -129,25 +144,33 @@ export class OwnName {
     ];
   }
 
-  /** It does not wait for an elder's restart, since a row that is handed to this name meanwhile is meant for this host. */
+  /**
+   * Whether no older host stands in the way of a takeover. An older host that is restarting does not, because a row
+   * that is handed to this name in the meantime is meant for this host.
+   */
   #isFirstToRun(): boolean {
     const [{ store }, { elders }] = [this.#daemon, this.#workers];
     const mayRun = (node: string): boolean =>
       this.runningNamesakes.includes(node) || this.#workers.stateOf(node) === "awaited";
     if (elders.some(mayRun)) return false;
-    // Two hosts that reach the region, but not each other, would otherwise take the name back and forth.
+    // A repeated takeover requires a record that the older hosts are gone. Two hosts that can reach the region, but not
+    // each other, would otherwise pass the name back and forth.
     const isGone = (node: string): boolean =>
       store.members.departure(node) !== undefined || !store.members.roster().includes(node);
     const hasTakenOver = (store.orders.of(this.#worker)[`tenure/${this.#daemon.nodeId}`]?.detail.length ?? 0) > 0;
     return !hasTakenOver || elders.every(isGone);
   }
 
-  /** Another host of this name has shut down. Its drain must not hold for this one, and nobody has to wait for its agent's restart. */
+  /**
+   * If another host with this name has shut down, returns the writes that clear its drain and evict it. The drain must
+   * not apply to this host, and nobody needs to wait for the other agent to restart.
+   */
   #endingShutdownOf(others: readonly string[], namedMs: number): RowWrite[] {
     const { orders, members } = this.#daemon.store;
     const { shutdown } = orders.of(this.#worker);
     if (shutdown === undefined || this.runningNamesakes.length > 0) return [];
-    // An order that an earlier release has stored does not name its node.
+    // A shutdown record from an earlier release does not name its node, so its time decides whether it is another
+    // host's.
     const gone = others.filter((node) => (shutdown.detail === "" ? shutdown.atMs < namedMs : node === shutdown.detail));
     if (gone.length === 0) return [];
     return [

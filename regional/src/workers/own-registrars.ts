@@ -1,4 +1,9 @@
-/** Holds the leases of this worker's registrars and schedulers, and of the clusters' registrars that call here, and tells the region when one lapses, returns or reports something new. */
+/**
+ * Holds the leases that are renewed at this agent: those of its worker's registrars and schedulers, and those of
+ * Kubernetes registrars, which belong to a cluster instead of a worker. When a lease expires ("lapses"), the machines
+ * that it covers count as unhealthy. Routine renewals stay in memory. The agent writes a replicated row only when a
+ * lease begins, expires or resumes, or when its holder's report changes. A lease's name is called its `source`.
+ */
 import { AppError, type RowWrite } from "@patina/base";
 import {
   ClusterLeases,
@@ -19,7 +24,7 @@ import type { HostAgent } from "../machines/host-agent.js";
 import { withMachines } from "./worker-rows.js";
 import { writeRows } from "./write-rows.js";
 
-/** Every agent reads their leases each second. */
+/** The most Kubernetes leases in a region. They are limited because every agent reads them all each second. */
 const CLUSTERS_MAX = 256;
 
 export class OwnRegistrars {
@@ -37,7 +42,7 @@ export class OwnRegistrars {
     this.#clusters = new ClusterLeases(daemon.store.owners.self.worker);
   }
 
-  /** Resolves when the region has been told what is new. */
+  /** Renews a lease. The promise resolves once any resulting change has been written. */
   async renew(source: string, report: RegistrarReport): Promise<void> {
     const { registrars } = this.#daemon.store;
     if (clusterOfSource(source) === undefined) return this.#renewOwn(source, report);
@@ -51,21 +56,27 @@ export class OwnRegistrars {
     });
   }
 
-  /** Without `isForced`, it keeps a scheduler's expired lease that still covers rows. */
+  /**
+   * Releases a lease. Unless `isForced`, it throws for a scheduler's expired lease that still covers rows, because
+   * those machines would become healthy again.
+   */
   async forget(source: string, isForced = false): Promise<void> {
     const { registrars, owners } = this.#daemon.store;
     if (isSchedulerLease(source)) return this.#inTurn(async () => this.#release(source, isForced));
     this.#leases.forget(source);
     if (clusterOfSource(source) === undefined)
       return this.#write(() => [registrars.forgetting(owners.self.worker, source)]);
-    // The rows of a whole cluster include those of its namespaces.
+    // A whole cluster's rows include those of its namespaces, so release the namespaces' leases too.
     return this.#write(() => {
       const inside = registrars.of(NO_WORKER).filter((it) => it.source.startsWith(`${source}:`));
       return [source, ...inside.map((it) => it.source)].map((each) => registrars.forgetting(NO_WORKER, each));
     });
   }
 
-  /** Call it every second. Returns, by node, the sources whose lapse counts although their agent could not write it. */
+  /**
+   * Ages the leases, and writes any expiries. Call it every second. Returns, by node, the leases that count as expired
+   * although their agent could not write the expiry.
+   */
   tick(): ReadonlyMap<string, readonly string[]> {
     const { store, lapses, nodeId } = this.#daemon;
     this.#leases.tick(store.refusesWrites);
@@ -76,11 +87,14 @@ export class OwnRegistrars {
     return this.#unwritten.tick(new Map([...lapses.heard, ...own]), new Set([...lapses.asked, nodeId]));
   }
 
-  /** Writes only this lease, so that a write which another lease is waiting for cannot fail its renewal. */
+  /**
+   * Renews one of this worker's leases. It writes only that lease, so that another lease's pending write cannot make
+   * the renewal fail.
+   */
   async #renewOwn(source: string, report: RegistrarReport): Promise<void> {
     const { registrars, owners } = this.#daemon.store;
     const isNew = (): boolean => isSchedulerLease(source) && !this.#leases.schedulers(this.#stored()).includes(source);
-    // A slow write of another lease must not let this one expire.
+    // Renew in memory before queueing, so that this lease does not expire behind another lease's slow write.
     if (!isNew()) this.#leases.renew(source, report);
     return this.#inTurn(async () => {
       const wasNew = isNew();
@@ -97,7 +111,10 @@ export class OwnRegistrars {
     });
   }
 
-  /** At the limit, an expired lease without rows gives up its place. */
+  /**
+   * At the limit of scheduler leases, releases an expired lease that covers no rows. Throws `too-many` if there is
+   * none.
+   */
   async #makeRoom(): Promise<void> {
     const stored = this.#stored();
     const names = this.#leases.schedulers(stored);
@@ -154,7 +171,8 @@ export class OwnRegistrars {
   #due(): RowWrite[] {
     const { registrars, owners } = this.#daemon.store;
     const { worker } = owners.self;
-    // An agent that has not caught up may see a lease that has moved on long ago.
+    // An agent that has not caught up must not expire a Kubernetes lease, which may long since have moved to another
+    // agent.
     const ofClusters =
       this.#daemon.hasSynced && this.#leases.mayWriteLapses
         ? this.#clusters.due(registrars.of(NO_WORKER), this.#holders, this.#daemon.now().wallMs)
@@ -169,7 +187,7 @@ export class OwnRegistrars {
     return this.#inTurn(async () => writeRows(this.#daemon, decide()));
   }
 
-  /** One after the other, so that each write is decided from the result of the last. */
+  /** Runs writes one at a time, so that each is computed from the result of the previous one. */
   async #inTurn(write: () => Promise<void>): Promise<void> {
     const written = this.#writing.then(write);
     this.#writing = written.catch(() => undefined); // The caller gets the error.

@@ -1,4 +1,9 @@
-/** What an agent does about the region's decisions in its absence: it refutes a guess, and obeys an operator's removal. */
+/**
+ * Handles what the region decided about this host while it was away, for example behind a network partition. If the
+ * region removed the host automatically, the agent cancels the removal, and rewrites ("rescues") the rows that the
+ * region had deleted. If an operator removed the host, the removal stands, and the agent deletes the rows that it wrote
+ * in the meantime.
+ */
 import { asAppError, messageOf } from "@patina/base";
 import { PATINA } from "@patina/daemon";
 import { absenceOf, removedNodes } from "@patina/endpoints";
@@ -6,32 +11,39 @@ import { deletionOf, ORDERS, type Rescue } from "@patina/database";
 import type { HostAgent } from "../machines/host-agent.js";
 import { inTransactions, writeRows } from "./write-rows.js";
 
-/** Each is a write of its own, so that a refused row holds up no other. */
+/**
+ * How many rows are rewritten concurrently. Each row is a separate write, so that a rejected row does not block the
+ * others.
+ */
 const RESCUES_AT_ONCE_MAX = 200;
-/** A busy region deletes rows all the time. */
+/**
+ * The delay between a deletion and the check that it triggers. A busy region deletes rows all the time, so the checks
+ * are batched.
+ */
 const GATHER_MS = 20;
 
 export class OwnReturn {
   readonly #daemon: HostAgent;
   #isDue = true;
   #isWorking = false;
-  /** Why dropped rows of this worker could not be written again at the last try. */
+  /** Why the last attempt to rewrite this worker's deleted rows failed, if it did. */
   failure: string | undefined;
 
   constructor(daemon: HostAgent) {
     this.#daemon = daemon;
     daemon.onEvent((event) => {
-      if (
-        event.kind !== "changed" ||
-        !event.rows.some(({ table, kind }) => kind === "delete" || table === ORDERS.table)
-      )
-        return;
+      if (event.kind !== "changed") return;
+      const mayBeRemoval = event.rows.some(({ table, kind }) => kind === "delete" || table === ORDERS.table);
+      if (!mayBeRemoval) return;
       if (!this.#isDue) setTimeout(() => this.tick(), GATHER_MS).unref();
       this.#isDue = true;
     });
   }
 
-  /** Call it every second. */
+  /**
+   * Starts a check if rows were deleted or the administrative state has changed since the last one. Call it every
+   * second.
+   */
   tick(): void {
     if (!this.#isDue || this.#isWorking) return;
     [this.#isDue, this.#isWorking] = [false, true];
@@ -48,7 +60,8 @@ export class OwnReturn {
     const { worker } = store.owners.self;
     await this.#rescueRows();
     if (store.orders.of(worker)[`clearing/${nodeId}`] !== undefined) {
-      // The removal could not delete what this host had written behind a cut. An agent of 0.2.0 lifts only the removal itself.
+      // A `clearing` record asks this host to delete the rows that the removal could not see behind the partition.
+      // Check that the removal still applies, because a resume by an agent of 0.2.0 leaves that record behind.
       const isRemoved = removedNodes(store.orders.of(worker)).includes(nodeId);
       const rows = store.workerRows.of(worker).filter(({ nodes }) => isRemoved && nodes.includes(nodeId));
       for (const some of inTransactions(rows)) await writeRows(this.#daemon, some.map(deletionOf));
@@ -71,20 +84,26 @@ export class OwnReturn {
 
   async #rescueRows(): Promise<void> {
     const { store, log } = this.#daemon;
-    let [rows, failure]: [number, string | undefined] = [0, undefined];
+    let rows = 0;
+    let failure: string | undefined;
     for (let hasMore = true; hasMore;) {
       const next = store.droppedRows.nextRescues(RESCUES_AT_ONCE_MAX);
       const failures = await Promise.all(next.rescues.map(async (rescue) => this.#rescue(rescue)));
       const done = next.rescues.filter((_, at) => failures[at] === undefined);
       store.droppedRows.forget(done.map(({ kept }) => kept));
-      [rows, failure, hasMore] = [rows + done.length, failure ?? failures.find((it) => it !== undefined), next.hasMore];
+      rows += done.length;
+      failure ??= failures.find((it) => it !== undefined);
+      hasMore = next.hasMore;
     }
     this.failure = failure;
     this.#isDue ||= failure !== undefined;
     if (rows > 0) log.warn({ rows }, "wrote this worker's rows again, which the region had dropped in its absence");
   }
 
-  /** Returns why it has to be tried again. A machine that has moved to another region stays there. */
+  /**
+   * Rewrites one row, and returns an error message if it has to be retried. `not-owner` is final: a machine that has
+   * moved to another region stays there.
+   */
   async #rescue({ write }: Rescue): Promise<string | undefined> {
     return writeRows(this.#daemon, [write]).then(
       () => undefined,

@@ -1,4 +1,8 @@
-/** The routes of a worker's life cycle, and of a region's drain. */
+/**
+ * The HTTP routes behind `patina workers` and `patina region drain`. They list, drain, resume and remove workers, drain
+ * and resume the whole region, and set its limit for automatic removal. `LifeCycle` makes the changes, and each change
+ * is recorded in the event log together with the client that requested it.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { bodyOf, leaseOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
@@ -82,6 +86,10 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   addLeaseRoutes(app, registrars, self);
 }
 
+/**
+ * Asks the worker's current host to take over the rows of former hosts with its name. If the host can start at once,
+ * this waits until it has finished.
+ */
 async function adopt({ daemon, workers }: WorkerRouteParts, worker: string): Promise<void> {
   const holder = await workers.lifeCycle.adopt(worker);
   if (holder === undefined) return;
@@ -121,6 +129,10 @@ function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   });
 }
 
+/**
+ * Drains a worker or the whole region. With `wait_ms`, it also waits until the other agents and the routers have
+ * stopped listing the machines.
+ */
 async function drain<State>(
   c: Context,
   parts: WorkerRouteParts,
@@ -166,13 +178,15 @@ function workerState(
   const isRunning = workers.heardOf(worker).length > 0;
   const isDown = workers.down.has(worker);
   const away = workers.down.get(worker)?.state ?? (states.includes("left") ? "left" : "unheard");
+  const agentState = isRunning ? "running" : away;
+  const downReason = isDown ? "down" : null;
   return {
     region: store.cluster.name,
     worker,
-    agent: states.length === 0 ? "none" : isRunning ? "running" : away,
+    agent: states.length === 0 ? "none" : agentState,
     hosts: workers.nodesOf(worker).map((node) => ({ node, state: workers.stateOf(node) })),
     drained: vouching.orderFor(worker) !== undefined || vouching.isAutoRemoved(worker),
-    out: vouching.exclusionOf(worker) ?? (vouching.isRegionDrained ? "region-drained" : isDown ? "down" : null),
+    out: vouching.exclusionOf(worker) ?? (vouching.isRegionDrained ? "region-drained" : downReason),
     avoided: vouching.unconfirmed.get(worker),
     registrars: Object.fromEntries(
       vouching.registrarsOf(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),

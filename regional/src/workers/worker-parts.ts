@@ -1,4 +1,8 @@
-/** Assembles what an agent knows and does about the workers of its region. */
+/**
+ * Creates and connects the components with which an agent manages the workers of its region. Together they track which
+ * hosts are up, hold leases, carry out drains and removals, and claim this agent's own worker name. `main.ts` and the
+ * simulator each create one `WorkerParts` per agent, and call `tick` every second.
+ */
 import type { HostAgent, SilentNodes, Witness } from "../machines/host-agent.js";
 import { AutoRemoval } from "./auto-removal.js";
 import { watchOwnHost, watchWorkers } from "./findings.js";
@@ -17,10 +21,15 @@ export interface WorkerOptions {
 }
 
 export class WorkerParts {
+  /** Tracks which workers are up. */
   readonly workers: Workers;
+  /** Collects the reasons why machines should not get traffic. */
   readonly vouching: Vouching;
+  /** Drains, resumes and removes workers. */
   readonly lifeCycle: LifeCycle;
+  /** Holds the leases that are renewed at this agent. */
   readonly registrars: OwnRegistrars;
+  /** Claims this agent's worker name. */
   readonly ownName: OwnName;
   readonly #unconfirmed: UnconfirmedWorkers;
   readonly #ownReturn: OwnReturn;
@@ -28,7 +37,8 @@ export class WorkerParts {
 
   constructor(daemon: HostAgent, { addressColumn, witness, silent }: WorkerOptions) {
     this.workers = new Workers(daemon, witness, silent);
-    // Listeners are called in order. This one comes first, so that no list shows a returning worker before it is demoted.
+    // Listeners are called in order. This one must come first, so that a returning worker is flagged as unconfirmed
+    // before any endpoint list shows its possibly outdated rows.
     this.workers.onChanged(() => this.#unconfirmed.look());
     this.vouching = new Vouching(daemon, this.workers, addressColumn);
     this.#unconfirmed = new UnconfirmedWorkers(daemon, this.workers, this.vouching);
@@ -50,7 +60,10 @@ export class WorkerParts {
     watchWorkers(daemon, this.workers, this.vouching, this.lifeCycle);
   }
 
-  /** Call it before the agent answers: no answer may list the machines of a worker that is known to be gone. */
+  /**
+   * Call it before the agent serves requests, so that no response lists the machines of a worker that is known to be
+   * gone.
+   */
   start(): void {
     this.workers.start();
     this.ownName.tick();

@@ -1,4 +1,8 @@
-/** Describes one worker for its page: its hosts, what its agent has found, and its machines. */
+/**
+ * Serves the report behind the dashboard's page for one worker. The report lists the hosts that have had the worker's
+ * name, its agent's findings, and its machines with their health. Any agent of the region can build it, and fetches the
+ * findings, version and uptime from the worker's own agent.
+ */
 import { PatinaClient, serve } from "@patina/api";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -18,7 +22,7 @@ interface Parts {
 }
 
 const MACHINES_MAX = 500;
-/** A name that an autoscaling group reuses has had many hosts. */
+/** The list of hosts is limited, because a name that an autoscaling group reuses can have had very many. */
 const HOSTS_MAX = 10;
 const TIMEOUT_MS = 1000;
 
@@ -44,6 +48,7 @@ async function hostsOf(
   const hosts = agents.map(({ node, departure }) => {
     const absence = workers.absenceOf(node);
     const missedMs = Math.max(departure?.agoMs ?? -1, absence === undefined ? -1 : monotonicMs - absence.sinceMs);
+    // How long the host has been up or absent, where -1 means unknown.
     const forMs = node === heard ? (own.upMs ?? -1) : missedMs;
     return {
       node,
@@ -53,6 +58,7 @@ async function hostsOf(
       version: (node === heard ? own.readiness?.version : undefined) ?? null,
     };
   });
+  // The reachable host comes first, followed by the hosts that went away most recently.
   const orderOf = ({ node, forMs }: (typeof hosts)[number]): number =>
     node === heard ? -1 : (forMs ?? Number.MAX_VALUE);
   return {

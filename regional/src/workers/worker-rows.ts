@@ -1,4 +1,7 @@
-/** Counts and lists a worker's machines, in every table of machines that has a column for it. */
+/**
+ * SQL queries that count and list machines by worker, for the worker routes and findings. A user's schema can have
+ * several machine tables, so each query covers all those that have a worker column.
+ */
 import { quoteName, type SqliteStore } from "@patina/database";
 import { type Instance, instanceOf, STATE } from "../machines/instances.js";
 import { workerColumn } from "../machines/machines.js";
@@ -15,7 +18,7 @@ function tablesIn(store: SqliteStore): WorkerTable[] {
   });
 }
 
-/** By worker, how many machines it has. */
+/** Counts the machines of each worker. */
 export function machineCounts(store: SqliteStore): Map<string, number> {
   const counts = new Map<string, number>();
   for (const { table, column } of tablesIn(store)) {
@@ -27,7 +30,7 @@ export function machineCounts(store: SqliteStore): Map<string, number> {
   return counts;
 }
 
-/** Up to `limit` of a worker's machines, in each table the started ones first. */
+/** Reads up to `limit` of a worker's machines. Within each table, started machines come first. */
 export function machinesOn(
   store: SqliteStore,
   worker: string,
@@ -47,7 +50,10 @@ export function machinesOn(
   return { found, leftOut: total - found.length };
 }
 
-/** Those of the workers that have a machine. With `prefix`, only machines whose ids begin with it and with none of `except` count. */
+/**
+ * Returns those of `workers` that have a machine. With `prefix`, a machine counts only if its id begins with that
+ * prefix, and with none of the prefixes in `except`.
+ */
 export function withMachines(
   store: SqliteStore,
   workers: readonly string[],

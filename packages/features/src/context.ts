@@ -1,4 +1,9 @@
-/** What a tier offers to its features. A feature that asks for less can run in more tiers. */
+/**
+ * Defines the contexts that an agent passes to its optional features, such as DNS or the Consul API, when it starts
+ * them. Every agent provides `AgentContext`. Workers and routers both provide `RegionalContext`, which adds app
+ * lookups, and only routers provide `GlobalContext`. A feature declares the smallest context that it needs, so that it
+ * can run in as many tiers as possible.
+ */
 import type { PatinaClient } from "@patina/api";
 import type { Answer, Api } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -9,25 +14,28 @@ import type { Hono } from "hono";
 
 export interface AgentContext {
   readonly daemon: Daemon;
-  /** Becomes a part of the API. `serve` adds a route by its declaration. */
+  /** Routes added here become part of the agent's API. Use `serve` to add a route from its declaration. */
   readonly routes: Hono;
 }
 
 export interface RegionalContext extends AgentContext {
   readonly endpointRules: EndpointRules;
-  /** Any app of the fleet, from the first question on. */
+  /** Looks up any app in the fleet, and subscribes to it on the first lookup. */
   readonly view: View;
-  /** Only a worker has one. */
+  /** The worker's region. Undefined on a router. */
   readonly ownRegion?: string;
-  /** At the worker that is in charge of its region: the apps that have no passing machine. */
+  /** Returns the apps that have no healthy machine. Only the region's coordinator has this list. */
   readonly knownHurt?: () => Answer<Api["listHurtApps"]> | undefined;
-  /** At a worker, the URLs of the routers, the best first. */
+  /** On a worker, returns the routers' URLs in order of preference. */
   readonly routers?: () => readonly string[];
-  /** At a worker: what it needs to answer for a fleet without routers. */
+  /** On a worker, the information needed to respond for the whole fleet if there are no routers. */
   readonly standalone?: StandaloneRegion;
-  /** All machines of the fleet at a router, and of its region at a worker. The first call begins to follow them. */
+  /**
+   * Returns the catalog: an in-memory list of all machines in the fleet (on a router) or in the region (on a worker).
+   * The first call subscribes to them.
+   */
   readonly followCatalog: () => FollowedCatalog;
-  /** Whether an operator has used `patina switch` on this name. Only routers have switches. */
+  /** Whether an operator has turned this function off with `patina switch`. Only routers have switches. */
   readonly isSwitchedOff: (name: string) => boolean;
   readonly onSwitched?: (listener: () => void) => void;
 }
@@ -35,9 +43,12 @@ export interface RegionalContext extends AgentContext {
 export interface StandaloneRegion {
   /** Whether the operator has declared the region standalone. This ends when the worker learns of routers. */
   readonly isStandalone: () => boolean;
-  /** Whether its peers confirm that, and this worker's copy is current. Only then is an answer complete. */
+  /**
+   * Whether the other workers agree that the region is standalone, and this worker's replica is current. Only then is a
+   * response complete.
+   */
   readonly isWholeFleet: () => boolean;
-  /** The class of each app that callers can ask for. */
+  /** Returns the class (`serving` or `standby`) of each app that clients can look up. */
   readonly appClasses: () => Promise<ReadonlyMap<string, string>>;
   readonly location: { readonly lat: number; readonly lon: number } | undefined;
 }
@@ -50,26 +61,34 @@ export interface FollowedCatalog {
 }
 
 export interface CatalogSource {
-  /** The nearest first. */
+  /** Lists the regions, nearest first. */
   readonly regions: () => readonly string[];
   /** Whether the index lists the app in this region. */
   readonly mayHave: (region: string, app: string) => boolean;
-  /** At a worker: notes that a caller has named the app. Returns a promise while the worker is stale, and a router is about to tell it. */
+  /**
+   * On a worker, records that a client has requested the app. Returns a promise to await if the worker's replica is
+   * stale, and the app is being fetched from a router instead.
+   */
   readonly follow?: (app: string) => Promise<unknown> | undefined;
 }
 
 export interface GlobalContext extends RegionalContext {
+  /** The router's in-memory map of which regions run each app (its routing information base). */
   readonly rib: Rib;
-  /** The nearest first. */
+  /** Lists the regions, nearest first. */
   readonly regions: () => readonly string[];
   readonly agents: RegionRequests;
-  /** After a start, the map lacks rows of the index for a while. `assertLoaded` then throws `not-ready`. */
+  /** After startup, loading the index into the map takes a while. Until then, `assertLoaded` throws `not-ready`. */
   readonly index: { readonly isLoaded: boolean; assertLoaded(): void };
 }
 
+/** Lets a router send API requests to a region's agents. */
 export interface RegionRequests {
-  /** Whether this router sends the region's traffic elsewhere. */
+  /** Whether this router has lost contact with the region, and therefore directs its traffic elsewhere. */
   isLost(region: string): boolean;
-  /** Tries further agents after an error, or after an answer that is not `isWhole`. Throws the last error if none answers. */
+  /**
+   * Sends a request to an agent of the region. Tries further agents after an error, or if `isWhole` finds the response
+   * incomplete. Throws the last error if no agent responds.
+   */
   ask<T>(region: string, request: (client: PatinaClient) => Promise<T>, isWhole?: (answer: T) => boolean): Promise<T>;
 }

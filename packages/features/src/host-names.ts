@@ -1,13 +1,14 @@
 /**
- * Addresses of machines that are registered by host name, from this host's own resolver. Answers use what is known, and a name that
- * is in use is looked up again in the background. It keeps its last addresses while the resolver fails.
+ * Caches the IP addresses of machines that are registered by host name, because DNS and xDS responses need addresses.
+ * Names are resolved with this host's own resolver. Responses use the cached addresses, while names that are in use are
+ * refreshed in the background. If the resolver fails, a name keeps its last addresses.
  */
 import { lookup } from "node:dns/promises";
 import { Shares } from "@patina/base";
 import { type Job, LookupTurns } from "./lookup-turns.js";
 import type { ForOthers } from "./own-name.js";
 
-/** Whose turn a lookup takes. */
+/** Tells the scheduler in `lookup-turns.ts` which app a lookup is for, and how to prioritise it. */
 export interface LookupTurn {
   readonly app: string;
   readonly wasSlow: boolean;
@@ -16,9 +17,13 @@ export interface LookupTurn {
 
 export type Lookup = (name: string, turn: LookupTurn) => Promise<readonly { readonly address: string }[]>;
 
-/** Names that are remembered, and so also names that wait for a lookup. Beyond this, the app with the most loses its oldest. */
+/**
+ * The most cached names, which also bounds the lookup queue. Beyond it, the app with the most names loses its oldest.
+ */
 const NAMES_MAX = 50_000;
-/** How long answers wait for a new name. After that they leave it out until it has an address, and its lookup counts as slow. */
+/**
+ * How long responses wait for a new name. After that, they omit it until it resolves, and its lookup counts as slow.
+ */
 const WAIT_MS = 1000;
 const ADDRESSES_MAX = 16;
 const NONE: readonly string[] = [];
@@ -29,14 +34,14 @@ interface Known extends Job {
   readonly name: string;
   addresses: readonly string[];
   wasSlow: boolean;
-  /** Infinite while a lookup runs. */
+  /** When the next lookup is due. Infinity while a lookup is running. */
   dueMs: number;
-  /** Set while answers wait for the first lookup. */
+  /** Set while responses are waiting for the first lookup. Calling `end` resolves `over`. */
   first: { readonly over: Promise<void>; readonly end: () => void } | undefined;
 }
 
 export interface HostNamesOptions {
-  /** Names in it are not looked up: the resolver would ask this server. */
+  /** The DNS server's own domain. Names in it are not looked up, because the query would come back to this server. */
   readonly domain?: string;
   /** The form in which addresses are kept. Default: as text. */
   readonly encode?: (ip: string) => string;
@@ -44,10 +49,11 @@ export interface HostNamesOptions {
   readonly keepMs: number;
   readonly nowMs: () => number;
   readonly lookup?: Lookup | undefined;
+  /** Adjusts the resolved addresses so that other hosts can use them. */
   readonly forOthers?: ForOthers | undefined;
 }
 
-/** Looks a name up for the `HostNames` of another thread, in turn with this thread's own lookups. */
+/** Resolves a name on behalf of another thread's `HostNames`, scheduled together with this thread's own lookups. */
 export const lookUpInTurn: Lookup = async (name, { app, wasSlow, isUrgent }) =>
   new Promise((resolve, reject) => {
     const run = async (): Promise<void> => lookup(name, { all: true }).then(resolve, reject);
@@ -68,17 +74,20 @@ export class HostNames {
     this.#turns = options.lookup === undefined ? SYSTEM_TURNS : new LookupTurns();
   }
 
-  /** Grows whenever the addresses of a name change. */
+  /** A counter that increases whenever any name's addresses change. */
   get edition(): number {
     return this.#edition;
   }
 
-  /** Whether a machine with this name has been in an answer. */
+  /** Whether the name is cached, which means that a machine with this host name has been requested. */
   has(name: string): boolean {
     return this.#known.has(name);
   }
 
-  /** The same list until the addresses change. Starts a lookup if one is due, in the turn of `app`, or else of the name's first app. */
+  /**
+   * Returns the cached addresses, as the same array until they change. If a lookup is due, it is queued for `app`, or
+   * by default for the app that first used the name.
+   */
   addressesOf(name: string, app?: string): readonly string[] {
     const { domain, nowMs } = this.#options;
     if (domain !== undefined && (name === domain || name.endsWith(`.${domain}`))) return NONE;
@@ -88,13 +97,15 @@ export class HostNames {
     return known.addresses;
   }
 
-  /** Resolves once each of the names has had its first lookup, or its time. Undefined if that is so already. */
+  /**
+   * Resolves once the first lookup of each name has finished or timed out. Undefined if there is nothing to wait for.
+   */
   firstLookups(names: readonly string[]): Promise<unknown> | undefined {
     const awaited = names.flatMap((name) => this.#known.get(name)?.first?.over ?? []);
     return awaited.length === 0 ? undefined : Promise.all(awaited);
   }
 
-  /** Lookups that have not begun are given up. */
+  /** Cancels the lookups that have not started. */
   close(): void {
     for (const known of this.#known.values()) this.#turns.delete(known);
   }
@@ -135,7 +146,7 @@ export class HostNames {
         await this.#lookup(known.name, { app, wasSlow: known.wasSlow, isUrgent: known.first !== undefined })
       ).map(({ address }) => address);
       const found = forOthers === undefined ? resolved : await forOthers(known.name, resolved);
-      // Resolvers rotate their answers. That is no change.
+      // Sort the addresses, so that a resolver that rotates them does not seem to change them.
       const addresses = [...new Set(found.map((address) => encode(address)))].sort().slice(0, ADDRESSES_MAX);
       if (addresses.join() !== known.addresses.join()) {
         known.addresses = addresses;

@@ -1,31 +1,35 @@
 /**
- * Decides which host name is looked up next. A lookup cannot be cancelled, and one that times out keeps its place for many seconds. So
- * apps take turns, an app has one lookup at a time, and lookups that are likely to be slow have one place together.
+ * Schedules the host name lookups of `host-names.ts`, so that one app's unresolvable names cannot block other apps.
+ * Only two lookups can run at once, they cannot be cancelled, and one that times out occupies its slot for many
+ * seconds. Apps therefore take turns, each app runs one lookup at a time, and lookups that are likely to be slow may
+ * use only one of the slots.
  */
 
-/** Node runs no more at once in the system's resolver. */
+/** Node.js runs at most this many lookups at once in the system's resolver. */
 const LOOKUPS_MAX = 2;
 
 export interface Job {
-  /** Its last run was slow. */
+  /** Whether the previous lookup of this name was slow. */
   readonly wasSlow: boolean;
-  /** Never rejects. Sets `wasSlow`. */
+  /** Performs the lookup and updates `wasSlow`. It must never reject. */
   readonly run: (app: string) => Promise<void>;
 }
 
 interface Queue {
-  /** New names go first, since answers wait for them. */
+  /** Lookups of new names. They run first, because responses are waiting for them. */
   readonly urgent: Set<Job>;
   readonly others: Set<Job>;
   isRunning: boolean;
-  /** The app's last lookup was slow. */
+  /** Whether the app's previous lookup was slow. */
   wasSlow: boolean;
 }
 
 export class LookupTurns {
-  /** The apps with a lookup that waits or runs. One that has had its turn goes to the end. */
+  /** The queue of each app that has a waiting or running lookup. An app moves to the end after its turn. */
   readonly #queues = new Map<string, Queue>();
-  /** The apps that wait for each job. A name of several apps takes the first of their turns. */
+  /**
+   * The apps that are waiting for each job. A name that several apps use is looked up in whichever turn comes first.
+   */
   readonly #waiting = new Map<Job, Set<string>>();
   #running = 0;
   #isSlowRunning = false;
@@ -40,7 +44,7 @@ export class LookupTurns {
     this.#offer(app, queue);
   }
 
-  /** Gives up a job that has not begun. */
+  /** Cancels a job that has not started. */
   delete(job: Job): void {
     for (const app of this.#waiting.get(job) ?? []) {
       const queue = this.#queues.get(app);

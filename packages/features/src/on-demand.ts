@@ -1,4 +1,8 @@
-/** Features cost no memory and no traffic until they are switched on and used. */
+/**
+ * Helpers that keep features from costing memory or traffic until they are enabled and used. The main one creates the
+ * catalog on first use. The catalog is the in-memory list of all machines from which the Consul and Prometheus routes
+ * are served, and keeping it current requires a subscription to every app.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -7,6 +11,7 @@ import { systemClock } from "@patina/view-io";
 import { Catalog, defaultCatalogLimits } from "@patina/view";
 import type { CatalogSource, FollowedCatalog } from "./context.js";
 
+/** Returns a function that calls `make` on first use, and then always returns the same result. */
 export function lazy<T>(make: () => Promise<T>): () => Promise<T> {
   let made: Promise<T> | undefined;
   return async () => (made ??= make());
@@ -15,16 +20,16 @@ export function lazy<T>(make: () => Promise<T>): () => Promise<T> {
 export interface CatalogParts extends CatalogSource {
   readonly rules: EndpointRules;
   readonly keepMs: number;
-  /** Tells the catalog of each region's link, now and whenever a region comes or goes. */
+  /** Registers a listener that is given the link to each region, now and whenever a region is added or removed. */
   readonly onRegion: (listener: Catalog["setRegion"]) => void;
 }
 
-/** Gaps that `/readyz` names. */
+/** How many of the catalog's gaps `/readyz` lists. */
 const NAMED_MAX = 5;
 /** The first requests wait this long for the catalog, and then get the error for missing machines. */
 const LOADING_MS_MAX = 3000;
 const LOOK_EVERY_MS = 20;
-/** A region that starts has caught up after this time. */
+/** Gaps are reported only after this long, which gives a starting region time to catch up. */
 const PARTIAL_SECONDS = 10;
 
 export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => FollowedCatalog {
@@ -44,7 +49,10 @@ export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => Foll
   return () => (followed ??= follow());
 }
 
-/** It waits only once, so that a silent region does not slow every request. */
+/**
+ * Returns a function that waits for the initial load. It waits only once, or an unreachable region would slow every
+ * request.
+ */
 function firstLoading(daemon: Daemon, catalog: Catalog): () => Promise<void> {
   const isLoading = (): boolean => catalog.regions("loading").length > 0 || catalog.regions("known").length === 0;
   const loaded = lazy(async () => {

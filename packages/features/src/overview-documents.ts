@@ -1,4 +1,7 @@
-/** What routers tell the web page. */
+/**
+ * Short names for the API responses that describe the fleet's health. The `overview` feature produces these documents,
+ * and the dashboard (`page`) displays them. The types live here because features must not import each other.
+ */
 import type { Answer, Api } from "@patina/contract";
 
 export type ClusterReport = Answer<Api["getClusterReport"]>;

@@ -1,6 +1,7 @@
 /**
- * Replaces the loopback address that a host's own name has on that host, as Debian's line `127.0.1.1 NAME` in /etc/hosts gives it. Another
- * host that got this address would connect to itself.
+ * Keeps DNS and xDS from handing out a loopback address for a machine that is registered under this host's own name.
+ * Debian, for example, puts `127.0.1.1 NAME` in /etc/hosts, and a client on another host that got this address would
+ * connect to itself. Such an address is replaced with one at which other hosts can reach this host.
  */
 import { isIP } from "node:net";
 import { hostname } from "node:os";
@@ -10,13 +11,17 @@ import { addressIn, isLoopback, OwnAddresses } from "@patina/system";
 /** Takes the addresses that the resolver has given for a name, and returns those to hand out. */
 export type ForOthers = (name: string, addresses: readonly string[]) => Promise<readonly string[]>;
 
-/** Only a name of the host itself has this address. Other loopback addresses may be meant, as for a service beside its client. */
+/**
+ * Only the host's own name resolves to this. Other loopback addresses may be intended, as for a service beside its
+ * client.
+ */
 const DEBIANS_OWN = "127.0.1.1";
 
 export function addressesForOthers(daemon: Pick<Daemon, "config" | "members">): ForOthers {
   const { address, advertise = address } = daemon.config.gossip;
   const [listening = "", advertised = ""] = [address, advertise].map((it) => addressIn(it)?.host.toLowerCase());
-  // A fleet on loopback has no other hosts. An agent that listens at its name listens wherever that leads.
+  // Change nothing if the fleet runs on loopback, since it has no other hosts. The same goes for an agent that listens
+  // on a host name, since it listens on whatever address that name resolves to.
   if (isIP(listening) === 0 || isLoopback(listening) || isLoopback(advertised)) return async (_, found) => found;
   const names = [advertised.replace(/\.$/, ""), hostname().toLowerCase()];
   const own = new OwnAddresses(() => daemon.members().map((member) => member.address));

@@ -1,6 +1,10 @@
 /**
- * Blocking queries. An answer's index moves only when its text does, so a client wakes for its own changes alone. Equal queries share one
- * text, so a change costs one computation however many clients wait.
+ * Caches the responses of the Consul-compatible API, and implements Consul's blocking queries. In a blocking query, a
+ * client sends the index of its last response, and the request waits until the response changes or a timeout passes.
+ * Responses are computed from the catalog, which is the agent's in-memory list of machines.
+ *
+ * A response's index increases only when its text changes, so a client is not woken by changes that do not concern it.
+ * Identical queries share one cached text, so a change costs one computation however many clients are waiting.
  */
 import { EventEmitter, once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
@@ -10,31 +14,41 @@ import { ConsulError } from "@patina/consul-protocol";
 import { LRUCache } from "lru-cache";
 
 export const defaultConsulLimits = {
-  /** Beyond this, the caller with the most blocking queries gets an early answer to one, and status 429 for further ones. */
+  /**
+   * The most blocking queries that may wait at once. At the limit, the caller with the most queries has one answered
+   * early to make room for other callers, and its own further queries get status 429.
+   */
   waitingMax: 10_000,
-  /** Tools ask for every listed service, so a longer list gets status 500. */
+  /** A list of more services than this gets status 500, because tools go on to query every listed service. */
   servicesMax: 10_000,
-  /** The texts used longest ago are dropped. Their clients then get one answer without a change. */
+  /**
+   * The size of the response cache. When the least recently used response is evicted, its clients are woken once even
+   * though nothing has changed for them.
+   */
   cacheBytesMax: 64 << 20,
-  /** Requests whose path and query need not be read again. Those used longest ago are dropped. */
+  /** The size of the cache of parsed request URLs. The least recently used entries are evicted. */
   requestsBytesMax: 32 << 20,
 } as const;
 
-/** An answer that was slow to compute is reused for this many times as long, which leaves the agent most of its time. */
+/**
+ * A response that took `SLOW_MS` or more to compute is reused for this multiple of its computation time, even if the
+ * catalog changes. Otherwise, a large list that keeps changing would take up most of the agent's time.
+ */
 const REST_FACTOR = 10;
 const SLOW_MS = 20;
-/** A process that was frozen in the middle of an answer must not keep that answer for ten times as long. */
+/** Caps the reuse, so that a process that froze for a minute while computing does not reuse the result for ten. */
 const REST_MAX_MS = 10_000;
 /** Changes are collected for this long, so that a deploy does not wake clients for each machine. */
 const GATHER_MS = 10;
-/** Beyond this number, the apps that expired longest ago may reuse a slow answer again. */
+/** How many apps `expire` remembers. An app that it has forgotten may get an outdated slow response again. */
 const EXPIRED_APPS_MAX = 1000;
 const ANY_APP = Symbol("any app");
 
+/** A parsed read request, with the functions that produce its response. */
 export interface Question {
-  /** Equal for queries with equal answers. */
+  /** The cache key. Queries with the same key get the same response. */
   readonly key: string;
-  /** The only app that the answer depends on, as the client spelt it. */
+  /** The requested service as the client spelt it, or undefined if the response depends on all apps. */
   readonly service: string | undefined;
   /** Throws if the catalog knows too little for an answer. `app` is the service in the catalog's spelling. */
   readonly check: (app: string | undefined) => void;
@@ -43,8 +57,9 @@ export interface Question {
 
 /** The client of a blocking query. */
 export interface Waiter {
-  /** Names its caller. */
+  /** Identifies the caller, so that `waitingMax` can be divided fairly between callers. */
   readonly share: string;
+  /** Aborts when the client disconnects. */
   readonly gone: AbortSignal;
 }
 
@@ -53,11 +68,12 @@ export interface Answer {
   /** The length of `text` in UTF-8. */
   readonly bytes: number;
   readonly index: number;
-  /** The app that it is about, in the catalog's spelling. */
+  /** The app that the response describes, in the catalog's spelling. */
   readonly app: string | undefined;
 }
 
 interface Kept extends Answer {
+  /** The catalog's version when the response was last computed. */
   readonly version: number;
   readonly restsUntilMs: number;
 }
@@ -70,7 +86,7 @@ export class Answers {
     maxSize: defaultConsulLimits.cacheBytesMax,
     sizeCalculation: ({ bytes }, key) => bytes + key.length + 200,
   });
-  /** By app, the oldest version that an answer may have. */
+  /** For each app passed to `expire`, the oldest catalog version from which a response may still be reused. */
   readonly #leastVersions = new LRUCache<string, number>({ max: EXPIRED_APPS_MAX });
   readonly #waiting = new Shares<AbortController>();
   #waits = 0;
@@ -84,7 +100,10 @@ export class Answers {
     });
   }
 
-  /** Consul's names ignore case. Looked up for each answer, since an app of another spelling may come or go. */
+  /**
+   * Finds the app for the requested service, ignoring case as Consul does. The result is not cached, because an app
+   * such as `Web` may appear beside `web`, or replace it.
+   */
   appOf({ service }: Question): string | undefined {
     return service === undefined ? undefined : this.#catalog.appNamed(service);
   }
@@ -98,21 +117,25 @@ export class Answers {
     return this.#current(question);
   }
 
-  /** Answers at once if the client's index is older. An index from the future, as another router may have given it, waits for the next change. */
+  /**
+   * Runs a blocking query. Returns at once if the client's index is older than the current one. Otherwise it waits for
+   * the next change, even if the client's index is higher, as it can be if it came from another router.
+   */
   async after(question: Question, index: number, waitMs: number, waiter: Waiter): Promise<Answer> {
     let answer = this.#current(question);
     const first = answer.index;
     if (index < first) return answer;
     await this.#waitFor(waitMs, waiter, async (over) => {
       while (answer.index === first && !over.aborted) {
-        await this.#outdated(question, answer, over).catch(() => undefined); // The time is over, or the client is gone.
+        // The wait has timed out, or the client has disconnected.
+        await this.#outdated(question, answer, over).catch(() => undefined);
         answer = this.#current(question);
       }
     });
     return answer;
   }
 
-  /** For a blocking query whose answer never changes. */
+  /** Waits until the timeout, for a blocking query whose response never changes. */
   async waitOut(waitMs: number, waiter: Waiter): Promise<void> {
     await this.#waitFor(waitMs, waiter, async (over) => once(over, "abort"));
   }
@@ -131,7 +154,7 @@ export class Answers {
       loser.abort();
     }
     const over = new AbortController();
-    // Up to a sixteenth longer, so that clients that began together do not all return together.
+    // Add up to a sixteenth as jitter, so that clients that started together do not all time out together.
     const timer = setTimeout(() => over.abort(), waitMs * (1 + (this.#waits++ % 64) / 64 / 16));
     gone.addEventListener("abort", () => over.abort(), { once: true });
     this.#waiting.hold(over, share);
@@ -163,7 +186,8 @@ export class Answers {
       return { index, app, text, bytes: Buffer.byteLength(text) };
     };
     const isSame = before !== undefined && withIndex(before.index).text === before.text;
-    // A name that passes to an app of another spelling must not take on that app's older version.
+    // If the name now refers to a differently spelt app, that app's version may be lower than the previous index. Use
+    // the whole catalog's version then, so that the index does not go backwards.
     const answer = isSame
       ? before
       : withIndex(before === undefined || before.app === app ? version : this.#catalog.version());

@@ -1,4 +1,8 @@
-/** Consul's catalog and health routes, read-only. */
+/**
+ * Defines the read-only HTTP routes that imitate Consul's catalog and health API, so that tools written for Consul can
+ * discover Patina's apps. The routes are served by the agent's Consul listener (`listener.ts`), and also handle
+ * requests that a registrar relays (`relay.ts`). The response bodies are defined in `questions.ts`.
+ */
 import { assertOwnApp, type Lease } from "@patina/api";
 import { matchesApp } from "@patina/base";
 import { addIdentityRoutes, consulApp, ConsulError, json, jsonText, registered, route } from "@patina/consul-protocol";
@@ -20,6 +24,7 @@ import {
   type View,
 } from "./questions.js";
 
+/** The key under which a request's context holds its authenticated caller. */
 const ADMITTED = "patina-admitted";
 
 export type Admitted = Pick<Lease, "caller" | "share">;
@@ -27,7 +32,7 @@ export type Admitted = Pick<Lease, "caller" | "share">;
 const admittedOf = (c: Context): Admitted => c.get(ADMITTED) as Admitted;
 const waiterOf = (c: Context): Waiter => ({ share: admittedOf(c).share, gone: c.req.raw.signal });
 
-/** `admit` throws if the caller may not read. */
+/** Builds the routes. `admit` authenticates each request, and throws if the caller may not read. */
 export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Admitted> | Admitted): Hono {
   const { catalog, answers, self } = api;
   const app = consulApp(async (c) => c.set(ADMITTED, await admit(c)));
@@ -37,7 +42,8 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
     await api.untilLoaded();
     await api.follow(question);
     const { text, index, app: found } = await answers.after(question, query.index, query.waitMs, waiterOf(c));
-    // While the query waited, its name may have passed to an app of another spelling.
+    // Check the permission again. While the query was waiting, `web` may have come to mean an app `Web`, which the
+    // caller's token does not cover.
     const { caller } = admittedOf(c);
     if (caller.apps !== undefined && service !== undefined && !matchesApp(caller.apps, found))
       assertOwnApp(caller, text === "[]" ? appBehind(catalog, service) : found);
@@ -49,15 +55,8 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Ad
   route(app, "GET", "/v1/agent/services", (c) => {
     const query = parseQuery(new URL(c.req.url));
     const own = select(catalog, query, undefined).filter(({ worker }) => worker === self.node);
-    return json(
-      c,
-      byId(
-        filtered(
-          own.map((it) => ({ ...registered(registrationOf(it)), Datacenter: it.region })),
-          query,
-        ),
-      ),
-    );
+    const services = own.map((it) => ({ ...registered(registrationOf(it)), Datacenter: it.region }));
+    return json(c, byId(filtered(services, query)));
   });
   for (const [path, view] of Object.entries(OF_ALL_APPS)) route(app, "GET", path, async (c) => answer(c, view));
   for (const [path, view] of Object.entries(OF_ONE_APP)) {

@@ -1,4 +1,8 @@
-/** Answers the reads of one service in front of the framework, from prepared text. Whatever waits, fails or is unusual is left to the routes. */
+/**
+ * The fast path of the Consul listener. It serves plain lookups of one service, such as `/v1/health/service/web`, from
+ * cached text without going through the HTTP framework. Requests that block, fail or are unusual are left to the normal
+ * routes in `catalog-routes.ts`.
+ */
 import type { DirectAnswer } from "@patina/api";
 import { SCOPES, USUAL_HEADERS } from "@patina/consul-protocol";
 import { LRUCache } from "lru-cache";
@@ -6,17 +10,18 @@ import { defaultConsulLimits, type Question } from "./answers.js";
 import { parseQuery, type Query } from "./query.js";
 import { type CatalogApi, headersOf, OF_ONE_APP, questionOf } from "./questions.js";
 
-/** A name that needs no decoding, and no parameter that waits, indents, authorizes or may be refused. */
+/** Matches a path that ends in a service name that needs no URL decoding. */
 const PLAIN = /^(\/v1\/\w+\/\w+\/)(\w[\w.-]*)(?:\?|$)/;
+/** Parameters that need the normal routes, because they block, indent the JSON, authenticate or may be rejected. */
 const NOT_DIRECT = ["index", "pretty", "token", ...Object.values(SCOPES).flatMap(({ parameters }) => parameters)];
-/** What a read request takes of memory, roughly: its objects, and a filter's functions for each character. */
+/** Estimates of a parsed request's memory: a fixed part, and a part per URL character for its compiled filter. */
 const REQUEST_BYTES = 1000;
 const BYTES_PER_CHARACTER = 20;
 
 interface Read {
   readonly query: Query;
   readonly question: Question;
-  /** The headers of its last answer, with the two values in them that change. */
+  /** The headers of the last response. They are reused until the index or the age changes. */
   head?: { readonly index: number; readonly ageMs: number; readonly headers: readonly string[] };
 }
 
@@ -31,7 +36,7 @@ export class DirectAnswers {
     this.#api = api;
   }
 
-  /** Throws where the routes would. */
+  /** Returns undefined if the request needs the normal routes. Throws the same errors as those routes would. */
   answer(url: string): DirectAnswer | undefined {
     const read = this.#reads.get(url) ?? this.#read(url);
     if (read === undefined || this.#api.follow(read.question) !== undefined) return undefined;

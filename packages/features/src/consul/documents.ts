@@ -1,4 +1,8 @@
-/** Machines in Consul's shapes: an app is a service, a worker a node, a region a datacenter. Clients crash on a missing field, so all are there. */
+/**
+ * Converts Patina's machines into the JSON documents of Consul's catalog and health API. An app becomes a service, a
+ * worker a node, and a region a datacenter. Some Consul clients crash on a missing field, so the documents also include
+ * fields that mean nothing in Patina.
+ */
 import { hash32 } from "@patina/base";
 import { checkOf, INDEXES, nodeId, registered, type Service, tagged } from "@patina/consul-protocol";
 import {
@@ -14,11 +18,11 @@ import {
 
 export interface Instance extends ListedMachine {
   readonly app: string;
-  /** The address of its worker, if that is known and another. */
+  /** The address of the machine's worker, if it is known and differs from the machine's address. */
   readonly nodeHost?: string | undefined;
 }
 
-/** What describes a node, whether or not it has a machine. */
+/** The fields needed to describe a Consul node, which may have no machines. */
 export type NodeFacts = Pick<Instance, "region" | "worker" | "host" | "nodeHost" | "reason">;
 
 export function nodeName({ worker, host }: NodeFacts): string {
@@ -28,7 +32,7 @@ export function nodeName({ worker, host }: NodeFacts): string {
 export function nodeOf(instance: NodeFacts) {
   const { region, nodeHost: host = instance.host } = instance;
   const name = nodeName(instance);
-  // Clients expect the fields by family, and a worker's name has none.
+  // Clients expect tagged addresses for an IP family. If the worker has a host name, use the machine's address.
   const ip = isIpv4(host) || isIpv6(host) ? host : instance.host;
   const TaggedAddresses = { lan: host, wan: host, ...tagged(ip, ip) };
   return {
@@ -71,7 +75,10 @@ export function flatOf(instance: Instance): object {
   return { ...node, NodeMeta, ...Object.fromEntries(fields.map(([name, value]) => [`Service${name}`, value])) };
 }
 
-/** An element of `/v1/health/service/:name`. A machine that is used as the last resort has a warning, which proxies accept. */
+/**
+ * An element of `/v1/health/service/:name`. If Patina fails open to a machine on an unreachable worker, the node's
+ * check is `warning` instead of `critical`, so that proxies still use the machine.
+ */
 export function entryOf(instance: Instance): object {
   const [worker, state] = [workerCheck(instance), stateCheck(instance)];
   const Checks =
@@ -90,6 +97,7 @@ function isOfService(
   );
 }
 
+/** Builds the node's `serfHealth` check, which says whether the worker is in service. */
 export function workerCheck(instance: NodeFacts) {
   const { reason } = instance;
   const isUp = reason === undefined || isOfService(reason);
@@ -98,6 +106,7 @@ export function workerCheck(instance: NodeFacts) {
   return { ...check, Name: "Serf Health Status", Output: isUp ? "Agent alive and reachable" : down };
 }
 
+/** Builds the service's check, which reports the health of the machine itself. */
 export function stateCheck(instance: Instance) {
   const { isStarted, isUsed, reason } = instance;
   const service = { id: serviceId(instance), app: instance.app, tags: tagsOf(instance.row) };
@@ -114,15 +123,16 @@ export function stateCheck(instance: Instance) {
 }
 
 /**
- * Has what the check's other fields lack of an instance. Traefik and Fabio watch only the checks, and read the instances again when
- * their text differs: a higher index alone does not wake them.
+ * Builds a check's output from the details that its other fields omit: the address, the region and a hash of the
+ * metadata. Traefik and Fabio watch only the checks, and reload the instances only when the checks' text differs.
+ * Without this output they would miss a changed address, because a higher index alone does not wake them.
  */
 function outputOf({ host, port, region, row }: Instance): string {
   const meta = (hash32(JSON.stringify(metaOf(row))) >>> 0).toString(16);
   return `${formatAddress(host, port)} in ${region}, meta ${meta}`;
 }
 
-/** A service that registered itself finds its own id again: `patina register` has put a prefix before it. */
+/** Strips the prefix that `patina register` adds, so that a service sees the id under which it registered itself. */
 function serviceId({ id, worker }: Instance): string {
   const prefix = `${worker}/consul/`;
   return id.startsWith(prefix) ? id.slice(prefix.length) : id;

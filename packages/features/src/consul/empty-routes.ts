@@ -1,6 +1,9 @@
 /**
- * Reads of what Patina lacks, answered as by a Consul in which nobody has stored any. Clients that only look for an optional key need the
- * index and the waiting: without them they ask in a loop, or never begin their work. Writes get status 404.
+ * Stub routes for the Consul features that Patina lacks, such as the key/value store, sessions and Connect. Reads get
+ * the response of a Consul in which nothing has been stored, and writes get status 404.
+ *
+ * The stubs still send an index and honour blocking queries. Otherwise, a client that merely looks for an optional key
+ * would poll in a tight loop, or never finish starting.
  */
 import { ConsulError, empty, json, jsonText } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
@@ -11,6 +14,7 @@ import type { CatalogApi } from "./questions.js";
 const INDEX = 1;
 const HEADERS = { "x-consul-index": String(INDEX), "x-consul-knownleader": "true", "x-consul-lastcontact": "0" };
 
+/** Routes that return an empty list. */
 const LISTS = [
   "/v1/session/list",
   "/v1/session/node/:name{.+}",
@@ -24,6 +28,7 @@ const LISTS = [
   "/v1/health/connect/:name{.+}",
   "/v1/health/ingress/:name{.+}",
 ];
+/** Routes for a single item, which return status 404. */
 const ITEMS = ["/v1/config/:kind/:name", "/v1/coordinate/node/:name{.+}"];
 
 export function addEmptyRoutes(app: Hono, { answers, onKeyRead }: CatalogApi, waiterOf: (c: Context) => Waiter): void {

@@ -1,4 +1,9 @@
-/** Serves Consul's catalog and health routes at a listener of their own. Manual: ops/guide/integrate/consul.md. */
+/**
+ * The optional feature that lets Consul's clients discover Patina's apps through Consul's catalog and health API. If
+ * the configuration has a `[consul]` section, the feature opens a separate listener for those clients. It also adds a
+ * route to the agent's own API, through which registrars and workers relay Consul requests. Manual:
+ * ops/guide/integrate/consul.md.
+ */
 import { leaseOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -35,14 +40,14 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
     const open = lazy(async () => openApi(context));
     const relay = lazy(async () => (await import("./relay.js")).relayTo(await open(), context.routers));
     serve(context.routes, API.relayConsul, async (c) => {
-      // A worker has its region's machines anyway. A router would have to fetch all regions' ones, which is its operator's choice.
+      // A worker already has its region's machines. A router (the only context with a `rib`) would have to fetch the
+      // machines of every region, so its operator has to opt in.
       if ("rib" in context && config.consul === undefined)
         throw new AppError("switched-off", "this router does not answer Consul's clients", {
           hint: "Add the section [consul] to its configuration, or ask a regional agent.",
         });
-      return await (
-        await relay()
-      )(c.req.query("request"), leaseOf(c), c.req.raw.signal);
+      const relayRequest = await relay();
+      return await relayRequest(c.req.query("request"), leaseOf(c), c.req.raw.signal);
     });
     if (config.consul === undefined) return;
     const [api, { consulListener }] = await Promise.all([open(), import("./listener.js")]);
@@ -54,6 +59,7 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
   },
 };
 
+/** Subscribes to the catalog of machines, and assembles everything that the Consul routes need. */
 function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
   const { catalog, source, untilLoaded } = followCatalog();
   const { cluster, gossip, worker = daemon.nodeId } = daemon.config;

@@ -1,9 +1,13 @@
-/** Consul's filter expressions, such as `Service.Meta.env == "prod" and "v2" in Service.Tags`. */
+/**
+ * Parses the `?filter=` parameter of Consul's API, such as `Service.Meta.env == "prod" and "v2" in Service.Tags`. A
+ * recursive descent parser turns the expression into a predicate, which the routes apply to each JSON document of a
+ * response.
+ */
 import { ConsulError } from "@patina/consul-protocol";
 
 export type Filter = (item: object) => boolean;
 
-/** Also bounds the depth of the parser. */
+/** Limits an expression's length, and thereby also the parser's recursion depth. */
 const TOKENS_MAX = 500;
 const TOKEN = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|[=!]=|[()]|(?:[\w./:-]|\["[^"]*"\])+)/gy;
 
@@ -17,7 +21,10 @@ const PROXY = {
   LocalServiceSocketPath: "",
   Upstreams: [],
 };
-/** Fields that Consul leaves out of an answer while they are empty, by the field that holds them. A filter still finds them. */
+/**
+ * Fields that Consul omits from a response while they are empty, keyed by their parent field. A filter may still refer
+ * to them, and then sees these values.
+ */
 const LEFT_OUT: ReadonlyMap<string, object> = new Map(
   Object.entries({
     "": SERVICE,
@@ -74,7 +81,7 @@ function comparison(tokens: string[]): Filter {
   const isState = take(tokens, "is");
   const isNegated = take(tokens, "not");
   const operator = next(tokens);
-  // Of several values, such as the statuses of all checks, one has to match.
+  // If a selector yields several values, such as the statuses of all checks, one match is enough.
   const some = (selector: string, holds: (value: unknown) => boolean, isInverse = isNegated): Filter => {
     const path = [...selector.matchAll(/\["([^"]*)"\]|([^.[]+)/g)].map(([, quoted = "", name]) => name ?? quoted);
     return (item) => select(item, path, "").some((value) => holds(value) !== isInverse);
@@ -98,7 +105,10 @@ function contains(whole: unknown, part: string): boolean {
   return typeof whole === "object" && whole !== null && Object.hasOwn(whole, part);
 }
 
-/** Only maps may lack a key. A misspelt field is an error, since an empty answer would take all servers from a proxy. */
+/**
+ * Returns the values at `path`, descending into every element of a list. Only maps such as `Meta` may lack a key. Any
+ * other unknown field is an error, because a typo would otherwise match nothing and leave a proxy without servers.
+ */
 function select(at: unknown, path: readonly string[], holder: string): unknown[] {
   const [name, ...rest] = path;
   if (name === undefined) return [at];

@@ -1,12 +1,16 @@
-/** A read of a key finds nothing, and its client takes a default in silence. So the agent's log tells. */
+/**
+ * Warns when a Consul client reads from the key/value store, which Patina does not have. Such a read finds nothing, and
+ * the client usually falls back to a default without complaint. The warning in the agent's log lets the operator
+ * discover that the client still depends on Consul.
+ */
 
 export const KEY_WARNING =
   "a client of Consul has read a key, but Patina has none: such a client must stay with Consul";
 
-/** Keys in further folders get no warning. A longer key is cut. */
+/** At most this many top-level folders get a warning, and longer keys are truncated. */
 const [FOLDERS_MAX, KEY_CHARS_MAX] = [100, 200];
 
-/** Calls `warn` with the first key of each top folder. */
+/** Returns a function that calls `warn` for the first key that is read in each top-level folder. */
 export function keyWarner(warn: (key: string) => void): (key: string) => void {
   const folders = new Set<string>();
   return (whole) => {

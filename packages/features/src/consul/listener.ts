@@ -1,4 +1,8 @@
-/** The listener for Consul's clients, and who may use it. */
+/**
+ * Sets up the HTTP listener for Consul's clients, and authenticates their requests. Plain lookups by callers that are
+ * known to be allowed take the fast path in `direct-answers.ts`. All other requests go through `admit` and the routes
+ * in `catalog-routes.ts`.
+ */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { apiRequestOf, httpProtocol, type Lease, type Protocol, quickRequestOf } from "@patina/api";
 import { SCOPES } from "@patina/consul-protocol";
@@ -10,7 +14,7 @@ import { appBehind, type CatalogApi, OF_ONE_APP } from "./questions.js";
 
 const TOKEN_HEADER = "x-consul-token";
 const SCOPE_HEADERS = Object.values(SCOPES).flatMap(({ header }) => header?.toLowerCase() ?? []);
-/** Clients ask these before they look up a service, so a token that is limited to some apps may too. */
+/** Clients request these paths before they look up a service, so even a token limited to some apps may use them. */
 const OF_NO_APP = /^\/v1\/(status\/\w+|agent\/self|catalog\/datacenters)$/;
 
 export function consulListener(api: CatalogApi, auth: ListenerAuth): Protocol {
@@ -21,13 +25,14 @@ export function consulListener(api: CatalogApi, auth: ListenerAuth): Protocol {
   );
 }
 
-/** False leaves the request to `admit`, which also explains refusals. */
+/** The fast path's permission check. If it fails, `admit` checks the request in full and explains any rejection. */
 function isReader(auth: ListenerAuth, incoming: IncomingMessage): boolean {
   const request = quickRequestOf(incoming, auth.anonymous);
   const token = headerOf(incoming, TOKEN_HEADER);
   return auth.isReader(token ? { ...request, authorization: `Bearer ${token}` } : request);
 }
 
+/** Whether a header selects a scope, such as a Consul namespace, which the normal routes have to validate. */
 function namesScope(incoming: IncomingMessage): boolean {
   return SCOPE_HEADERS.some((name) => headerOf(incoming, name) !== undefined);
 }
@@ -39,7 +44,7 @@ function headerOf({ rawHeaders }: IncomingMessage, lower: string): string | unde
   return at === -1 ? undefined : rawHeaders[at + 1];
 }
 
-/** Consul's clients have two more ways to send a token. */
+/** Authenticates a request. Consul's clients may also send their token as `X-Consul-Token` or `?token=`. */
 async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): Promise<Lease> {
   const { incoming, outgoing } = c.env as { incoming: IncomingMessage; outgoing: ServerResponse };
   const request = apiRequestOf(incoming, auth.anonymous, outgoing);

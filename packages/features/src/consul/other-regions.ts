@@ -1,19 +1,23 @@
-/** A worker's catalog has only its own region. So it passes a registrar's reads about others on to a router. */
+/**
+ * Forwards Consul requests about other regions from a worker to a router. A worker's catalog covers only its own
+ * region, so it cannot serve `?dc=OTHER` or list all datacenters itself. `relay.ts` calls this for each request that a
+ * registrar relays to the worker.
+ */
 import { PatinaClient } from "@patina/api";
 import { asAppError } from "@patina/base";
 import type { RelayedAnswer } from "@patina/consul-protocol";
 import { API } from "@patina/contract";
 import { datacenterIn } from "./query.js";
 
-/** After these times the client gets status 500. A blocking query takes up to ten minutes and a sixteenth. */
+/** Timeouts after which the client gets status 500. A blocking query may take ten minutes plus a sixteenth. */
 const ANSWER_WITHIN_MS = 5000;
 const BLOCKING_WITHIN_MS = 650_000;
-/** Clients ask for the datacenters before a local lookup, which must not wait long for silent routers. */
+/** This timeout is short because clients list the datacenters before a local lookup, even while routers are down. */
 const DATACENTERS_WITHIN_MS = 1000;
 const DATACENTERS = "/v1/catalog/datacenters";
 const ADVICE = "For other regions, the routers must be of this release, and have the section [consul]";
 
-/** Undefined for a read that the worker answers itself. */
+/** Returns a router's response, or undefined if the worker should serve the request itself. */
 export async function fromRouters(
   routers: readonly string[],
   own: string,
@@ -31,10 +35,10 @@ export async function fromRouters(
   try {
     const answer = await new PatinaClient(routers).call(API.relayConsul, { query, signal, timeoutMs });
     if (pathname !== DATACENTERS) return answer;
-    // Clients take the first one for their own.
+    // Clients assume that the first datacenter in the list is their own.
     return { ...answer, body: JSON.stringify([...new Set([own, ...(JSON.parse(answer.body) as string[])])]) };
   } catch (thrown) {
-    if (pathname === DATACENTERS) return undefined; // Only the own region can be read now.
+    if (pathname === DATACENTERS) return undefined; // Without routers, the worker lists only its own region.
     const body = `No path to datacenter: ${asAppError(thrown).message}. ${ADVICE}`;
     return { status: 500, headers: { "content-type": "text/plain; charset=utf-8" }, body };
   }

@@ -1,11 +1,15 @@
-/** The catalog follows the rows with a short delay. Lookups wait that out for this worker's registrations, which Consul's clients expect to see at once. */
+/**
+ * Gives Consul's clients read-your-writes behaviour for services registered on this worker. A client expects a lookup
+ * to show a service as soon as it has registered it, but the in-memory catalog lags slightly behind the database. This
+ * file tracks the registrations that have not reached the catalog yet, so that lookups can wait for them.
+ */
 import type { ChangedRow } from "@patina/base";
 import type { Self } from "@patina/consul-protocol";
 import { rowPrefix } from "@patina/endpoints";
 import type { Catalog } from "@patina/view";
 import type { Answers } from "./answers.js";
 
-/** After this time, a lookup gets the catalog as it is. */
+/** The longest that a lookup waits. After that, it is served from the catalog as it is. */
 const CURRENT_WITHIN_MS = 1000;
 
 export class OwnRegistrations {
@@ -21,7 +25,10 @@ export class OwnRegistrations {
     this.#self = self;
   }
 
-  /** Takes the rows of a local write. Only those that a request to the registrar can name delay a lookup. */
+  /**
+   * Records the rows of a local write. Only rows from the registrar's `consul` and `file` sources delay a lookup,
+   * because only those can be changed by a request to the registrar.
+   */
   note(rows: readonly ChangedRow[]): void {
     const prefixes = ["consul", "file"].map((source) => rowPrefix(this.#self.node, source));
     const own = rows.filter(({ key }) => prefixes.some((prefix) => String(key[0]).startsWith(prefix)));
@@ -37,7 +44,9 @@ export class OwnRegistrations {
     }
   }
 
-  /** Returns undefined if there is nothing to wait for. Without a service, it covers all of them. */
+  /**
+   * Returns a promise for the pending changes of one service, or of all if none is given. Undefined if there are none.
+   */
   pending(service: string | undefined): Promise<unknown> | undefined {
     if (this.#pending.size === 0) return undefined;
     return service === undefined ? Promise.all(this.#pending.values()) : this.#pending.get(service.toLowerCase());

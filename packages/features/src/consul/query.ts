@@ -1,25 +1,33 @@
-/** Reads the parameters that Consul's catalog and health routes share. */
+/**
+ * Parses and validates the URL parameters that Consul's catalog and health routes share, such as `dc`, `tag`, `index`
+ * and `wait`. Invalid values are rejected with the same status and text that Consul uses.
+ */
 import { durationMs } from "@patina/base";
 import { ConsulError } from "@patina/consul-protocol";
 import { type Filter, parseFilter } from "./filter.js";
 
 const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
-/** The parameters that change an answer. */
+/** The parameters that affect a response's body, and are therefore part of its cache key. */
 const SELECTING = ["dc", "datacenter", "passing", "tag", "node-meta", "filter"];
 
 export interface Query {
+  /** The cache key of the response. */
   readonly key: string;
+  /** For a blocking query, the index of the client's last response. Otherwise 0. */
   readonly index: number;
   readonly waitMs: number;
-  /** All regions, if undefined. */
+  /** The requested region (Consul's datacenter), or undefined for all regions. */
   readonly dc: string | undefined;
   readonly isPassing: boolean;
-  /** In lower case. */
+  /** The tags that a machine must have, in lower case. */
   readonly tags: readonly string[];
   readonly nodeMeta: readonly string[];
   readonly filter: Filter | undefined;
-  /** Patina has one kind of read. Clients get the word that they asked for, and the age in another header. */
+  /**
+   * The requested consistency mode. Patina has only one kind of read, so it merely echoes the mode in a header, and
+   * reports the data's real age in another.
+   */
   readonly consistency: string;
   readonly isCached: boolean;
 }

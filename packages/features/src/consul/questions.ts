@@ -1,4 +1,9 @@
-/** What each of Consul's reads selects from the catalog. A request without `dc` means every region that this agent follows. */
+/**
+ * Defines the response of each of Consul's catalog and health routes. `select` picks the matching machines from the
+ * catalog (the agent's in-memory list of machines), and a `View` formats them for one route. `questionOf` combines both
+ * into a `Question`, whose result `answers.ts` caches. A request without `dc` covers every region in this agent's
+ * catalog.
+ */
 import { hasTags, type MachineRow, tagsOf } from "@patina/endpoints";
 import type { Catalog } from "@patina/view";
 import { ConsulError, type Self } from "@patina/consul-protocol";
@@ -19,20 +24,23 @@ import type { Query } from "./query.js";
 export interface CatalogApi {
   readonly catalog: Catalog;
   readonly untilLoaded: () => Promise<void>;
-  /** Call it for each request. Returns a promise if the catalog is about to get a better state of the question's app. */
+  /** Must be called for each request. Returns a promise to await if newer data for the app is about to arrive. */
   readonly follow: (question: Question) => Promise<unknown> | undefined;
   readonly answers: Answers;
   readonly self: Self;
-  /** It exists without services, since clients look up the node that `/v1/agent/self` names. */
+  /** The agent's own node. It is listed even without services, because clients look up the node of `/v1/agent/self`. */
   readonly ownNode: NodeFacts;
   readonly onKeyRead: (key: string) => void;
-  /** The nearest first. */
+  /** Lists the regions, nearest first. */
   readonly regions: () => readonly string[];
   /** Whether the index lists the app in this region. */
   readonly mayHave: (region: string, app: string) => boolean;
 }
 
-/** Makes an answer of the selected instances. `name` is the last part of the path, and `own` has the agent's node if that is selected. */
+/**
+ * Builds a route's response body from the selected instances. `name` is the last segment of the path. `own` contains
+ * the agent's own node if the query selects it, and is otherwise empty.
+ */
 export type View = (instances: readonly Instance[], query: Query, name: string, own: readonly NodeFacts[]) => unknown;
 
 export const OF_ONE_APP: Readonly<Record<string, View>> = {
@@ -60,7 +68,7 @@ export const OF_ALL_APPS: Readonly<Record<string, View>> = {
     ),
 };
 
-/** `name` is the last part of the path. For a view of one app, `service` is that name too. */
+/** `name` is the last segment of the path. Routes about a single app pass the same value as `service`. */
 export function questionOf(api: CatalogApi, view: View, asked: Query, name: string, service?: string): Question {
   const query = asked.dc === api.self.datacenter ? { ...asked, dc: undefined } : asked;
   return {
@@ -71,7 +79,7 @@ export function questionOf(api: CatalogApi, view: View, asked: Query, name: stri
   };
 }
 
-/** A router is in no region, so it is found only by its name. */
+/** Returns the agent's own node if the query selects it. A router is in no region, so it must be requested by name. */
 function selectOwnNode({ catalog, ownNode }: CatalogApi, query: Query, name: string): NodeFacts[] {
   if (!selectsRegion(query, ownNode.region)) return [];
   return catalog.regions().includes(ownNode.region) ? [ownNode] : onNode([ownNode], name);
@@ -81,7 +89,10 @@ function selectsRegion({ dc, nodeMeta }: Query, region: string): boolean {
   return (dc ?? region) === region && nodeMeta.every((pair) => pair === `region:${region}`);
 }
 
-/** The app that a caller needs the right for: the one that the name finds, since names ignore case, or else the name itself. */
+/**
+ * Returns the app for which a caller needs permission to look up `name`. Consul's names ignore case, so `web` may mean
+ * the app `Web`. If that app has no machines, the name is used as given.
+ */
 export function appBehind(catalog: Catalog, name: string): string {
   const found = catalog.appNamed(name);
   return found === name || catalog.machines(found).length > 0 ? found : name;
@@ -99,7 +110,11 @@ export function headersOf({ consistency, isCached }: Query, index: number, ageMs
   };
 }
 
-/** Clients keep their last list after status 500, so "unknown" never shows as "no machines". A dead region does not hide the others. */
+/**
+ * Throws status 500 if the catalog knows too little to respond. Clients keep their last list after that status, whereas
+ * an empty list would make them drop all servers. An unreachable region causes an error only if there is nothing else
+ * to return, so that it does not hide the other regions.
+ */
 function checkKnown({ catalog, mayHave }: CatalogApi, { dc, filter, key }: Query, app: string | undefined): void {
   const regions = catalog.regions();
   if (regions.length === 0 || (dc !== undefined && !regions.includes(dc)))
@@ -119,12 +134,15 @@ function checkKnown({ catalog, mayHave }: CatalogApi, { dc, filter, key }: Query
   }
 }
 
+/** Lists the machines of one service, or of all, that match the query's region and tags. The views apply `filter`. */
 export function select(catalog: Catalog, query: Query, service: string | undefined): Instance[] {
   const { dc, tags, filter } = query;
-  // A filter is applied to the finished documents and may keep only unconfirmed machines, so those yield to no other.
+  // Machines on unconfirmed workers (whose rows may be outdated) are normally demoted in favour of accepted machines. A
+  // filter runs later and might match only the demoted ones, so with a filter no machine counts as accepted.
   const isAccepted = (row: MachineRow): boolean => filter === undefined && hasTags(row, tags);
   const isSelective = filter !== undefined || tags.length > 0;
-  // With a tag, all regions are judged together, or a silent former primary would be its own region's last resort.
+  // With a tag, health is evaluated across all regions. Otherwise, a request for `primary` in one region could fail
+  // open to an unreachable former primary, although another region has the new one.
   return (service === undefined ? catalog.apps() : [service]).flatMap((app) =>
     catalog
       .machines(app, tags.length === 0 ? dc : undefined, isSelective ? isAccepted : undefined)

@@ -1,4 +1,8 @@
-/** Answers the reads that a registrar passes on, so that its worker needs no listener for Consul's clients. */
+/**
+ * Serves Consul requests that arrive wrapped in a call to Patina's own API. The registrar (`patina register`) accepts
+ * requests from Consul's clients, and relays their lookups to its worker's agent in this way, so the agent needs no
+ * Consul listener. Requests about other regions are forwarded to a router, and the rest go to the local Consul routes.
+ */
 import { AppError } from "@patina/base";
 import { relayed, type RelayedAnswer } from "@patina/consul-protocol";
 import { type Admitted, catalogRoutes } from "./catalog-routes.js";
@@ -7,9 +11,9 @@ import type { CatalogApi } from "./questions.js";
 
 export type Relay = (request: string | undefined, admitted: Admitted, gone: AbortSignal) => Promise<RelayedAnswer>;
 
-/** Only a worker has `routers`. */
+/** Creates the relay handler. `routers` returns the routers' URLs on a worker, and is omitted on a router. */
 export function relayTo(api: CatalogApi, routers: () => readonly string[] = () => []): Relay {
-  const routes = catalogRoutes(api, (c) => c.env as Admitted); // The API has admitted the caller.
+  const routes = catalogRoutes(api, (c) => c.env as Admitted); // Patina's API has already authenticated the caller.
   return async (request, admitted, signal) => {
     if (request?.startsWith("/v1/") !== true)
       throw new AppError("bad-request", "request must be a path of Consul's API, such as /v1/catalog/services");

@@ -1,4 +1,8 @@
-/** Samples how old the newest change of other agents is when changes are applied here. The clocks' difference is part of it. */
+/**
+ * Measures replication lag for the `p99_lag` field of Corrosion's `/v1/health` route. When the agent applies replicated
+ * changes, it samples the age of the newest change from any other agent. That age compares two hosts' clocks, so it
+ * includes any clock skew.
+ */
 import { hlcToMs } from "@patina/base";
 import type { SqliteStore } from "@patina/database";
 import { systemNow } from "@patina/system";
@@ -27,7 +31,7 @@ export class ApplyLag {
     ];
   }
 
-  /** In seconds; 0 without a recent change. */
+  /** Returns the 99th percentile of the recent samples in seconds, or 0 if there are none. */
   p99(): number {
     const sinceMs = systemNow().monotonicMs - WINDOW_MS;
     const lags = this.#samples.filter(({ atMs }) => atMs > sinceMs).map(({ lagMs }) => lagMs);

@@ -1,9 +1,11 @@
 /**
- * Serves the clients of Corrosion unchanged. Manual: ops/guide/integrate/corrosion.md.
+ * The optional feature that lets clients of Corrosion, Fly.io's replicated SQLite service, use a Patina agent without
+ * changes. This file declares the `[corrosion]` configuration section, and loads the listeners only if they are
+ * configured. Manual: ops/guide/integrate/corrosion.md.
  *
- *   http/     its HTTP API over HTTP/1.1 and HTTP/2, with its answers and the words of its errors
- *   admin/    its admin socket
- *   sql/      its SQL, for the processes that run queries: bookkeeping tables, functions, text in double quotes
+ *   http/     Corrosion's HTTP API over HTTP/1.1 and HTTP/2, with the same responses and error texts
+ *   admin/    Corrosion's admin socket
+ *   sql/      Corrosion's SQL dialect for the query processes: bookkeeping tables, functions, double-quoted strings
  */
 import { addressSchema, type Feature, listenerTokenSchema } from "@patina/daemon";
 import { z } from "zod";

@@ -1,7 +1,14 @@
-/** Corrosion's ids have 128 bits, where a Patina origin has 192. */
+/**
+ * Converts Patina's ids into the 128-bit UUIDs that Corrosion's clients expect. Corrosion identifies the source of a
+ * write by an actor id. Patina's equivalent is the origin, which identifies one database of one agent but has 192 bits,
+ * so it is hashed.
+ */
 import { createHash } from "node:crypto";
 
-/** 32 hex digits, the same at every agent. An origin's node alone would not do: a new database counts its versions from 1 again. */
+/**
+ * Returns 32 hex digits that are the same on every agent. An origin must be hashed whole rather than cut down to its
+ * node id, because a node with a new database numbers its versions from 1 again.
+ */
 export function shortId(name: string): string {
   return createHash("sha256").update(name).digest("hex").slice(0, 32);
 }

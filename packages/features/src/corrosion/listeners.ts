@@ -1,4 +1,8 @@
-/** Connects Corrosion's HTTP API and admin socket to the agent. */
+/**
+ * Opens the listeners for Corrosion's HTTP API and admin socket; `feature.ts` calls this if either is configured. It
+ * also builds the `CorrosionAgent` adapter, through which the protocol code in `http/` and `admin/` reaches the running
+ * agent.
+ */
 import { changesIn, type Protocol } from "@patina/api";
 import { AppError } from "@patina/base";
 import { type Daemon, type ListenerAuth, readSchema } from "@patina/daemon";
@@ -12,7 +16,10 @@ import { TableUpdates } from "./http/table-updates.js";
 import { ApplyLag } from "./apply-lag.js";
 
 const ADMIN_CONNECTIONS_MAX = 64;
-/** Streams are then cut without a last line: Corrosion's Rust client resumes only after a broken connection. */
+/**
+ * How long requests may finish at shutdown. Streams are then cut off without a final line, because Corrosion's Rust
+ * client resumes a stream only after a broken connection.
+ */
 const LAST_ANSWERS_MS = 200;
 
 interface Wanted {

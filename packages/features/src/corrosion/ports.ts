@@ -1,27 +1,31 @@
-/** What the listener needs from its agent, and its limits. */
+/**
+ * Declares `CorrosionAgent`, the interface through which the Corrosion-compatible HTTP API and admin socket use the
+ * agent. `listeners.ts` implements it. This file also defines the listeners' resource limits and their defaults.
+ */
 import type { ApiRequest, Asker, Lease } from "@patina/api";
 import type { Holdings, NodeId, OriginId, Statement, WriteOutcome } from "@patina/base";
 
 export interface CorrosionLimits {
-  /** Callers share these. A caller that has its share gets status 429. */
+  /** The most open connections. They are divided between callers, and a caller over its share gets status 429. */
   readonly connectionsMax: number;
-  /** Requests at a time on one HTTP/2 connection. Its client holds back further ones. */
+  /** The most concurrent requests on one HTTP/2 connection. The client holds back further requests. */
   readonly streamsMax: number;
   /** A larger body gets status 413. */
   readonly bodyBytesMax: number;
-  /** Bodies of all requests that are still arriving. A request beyond that gets status 503. */
+  /** The total size of all request bodies that are still being received. A request beyond it gets status 503. */
   readonly arrivingBytesMax: number;
-  /** A request that has not arrived by then is cut off, and a connection without requests is closed. */
+  /** The time within which a request must arrive completely, and after which an idle connection is closed. */
   readonly silentMs: number;
-  /** The deadline of a query without `timeout`, and with `timeout=0` or a greater one. The write-ahead log grows while it runs. */
+  /** The deadline of a query that has no `timeout` parameter. */
   readonly queryMs: number;
+  /** The longest deadline, which also applies to `timeout=0`. The write-ahead log keeps growing while a query runs. */
   readonly queryMaxMs: number;
-  /** Clients of `/v1/updates`. Further ones get status 503. */
+  /** The most concurrent clients of `/v1/updates`. Further clients get status 503. */
   readonly updateClientsMax: number;
-  /** What may wait for one of them. Beyond that its stream ends with an error. */
+  /** The most unsent bytes for one client of `/v1/updates`. Beyond that, its stream ends with an error. */
   readonly updateBytesMax: number;
   readonly keepAliveMs: number;
-  /** A larger command on the admin socket gets an error, and ends its connection. */
+  /** A larger command on the admin socket gets an error, and its connection is closed. */
   readonly commandBytesMax: number;
 }
 
@@ -39,7 +43,7 @@ export const defaultCorrosionLimits: CorrosionLimits = {
   commandBytesMax: 1 << 20,
 };
 
-/** What decides whether a request is let in. */
+/** The details of a request that are needed to authenticate it. */
 export type Caller = Omit<ApiRequest, "certificate" | "anonymous">;
 
 export type Lines = AsyncGenerator<string, void, void>;
@@ -47,9 +51,9 @@ export type Lines = AsyncGenerator<string, void, void>;
 export interface Health {
   /** Why the agent's data may be stale; empty if it is current. */
   readonly problems: readonly string[];
-  /** Seconds from a write at another agent until it was applied here. */
+  /** The 99th percentile of the seconds between a write on another agent and its application here. */
   readonly lagP99: number;
-  /** Changes that have arrived and are not applied. */
+  /** The number of changes that have been received but not applied. */
   readonly unapplied: number;
 }
 
@@ -58,7 +62,7 @@ export interface Peer {
   readonly address: string;
   readonly state: "alive" | "suspect" | "dead" | "left";
   readonly incarnation: number;
-  /** The time of its start, in Unix ms. */
+  /** When the peer started, in Unix ms. */
   readonly boot: number;
 }
 
@@ -66,9 +70,9 @@ export interface CorrosionAgent {
   readonly limits: CorrosionLimits;
   now(): { readonly wallMs: number; readonly monotonicMs: number };
   origin(): OriginId;
-  /** False while the agent may lack any row. */
+  /** False until the agent has caught up with its cluster. Before that, any row may be missing. */
   hasCaughtUp(): boolean;
-  /** Throws the refusal. */
+  /** Authenticates a request, and throws if the caller lacks the permission. */
   admit(caller: Caller, right: "read" | "write", route: string): Promise<Lease>;
   write(statements: readonly Statement[], asker: Asker): Promise<WriteOutcome>;
   /** Runs a query with `corrosionDialect`. */
@@ -77,7 +81,7 @@ export interface CorrosionAgent {
     deadlineMs: number,
     asker: Asker,
   ): Promise<{ columns: readonly string[]; batches: Lines }>;
-  /** Follows a query, or the one with this id. */
+  /** Subscribes to a query. If `query` is a string, it is the id of an existing subscription to resume. */
   subscribe(
     query: Statement | string,
     options: {
@@ -90,6 +94,7 @@ export interface CorrosionAgent {
   ): Promise<{ id: string; hash: string; lines: Lines }>;
   subscriptions(): Promise<readonly { id: string; hash: string; sql: string; msPerSecond: number }[]>;
   tables(): readonly string[];
+  /** For each origin of writes, the versions that this replica has. */
   holdings(): Holdings;
   health(): Health;
   /** The other members. */

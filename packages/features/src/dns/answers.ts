@@ -1,4 +1,9 @@
-/** Makes one answer from a name's records: as many as an answer may have and as fit, in the order of this turn. */
+/**
+ * Chooses which of a name's records go into one DNS response, and in which order. An app may have more machines than a
+ * response can hold, so `responder.ts` calls this for every query. Address records rotate from one response to the
+ * next, whereas each client gets a stable subset of the SRV records. If several regions split the traffic, `seats`
+ * gives each region's capacity slots, which are its relative share.
+ */
 import { must, Rng } from "@patina/base";
 import { newSeed } from "@patina/system";
 import { LRUCache } from "lru-cache";
@@ -8,15 +13,19 @@ import { Rotation, select, stableOrder } from "./selection.js";
 import { recordsBySeats, srvWeights, standIns } from "./weights.js";
 import { type Bytes, pointerTo } from "./wire.js";
 
-/** Pairs of a client and a name whose SRV records are remembered. Beyond this, the pair that was idle longest is computed again. */
+/**
+ * How many SRV subsets are cached, one per client and name. The least recently used is evicted and later recomputed.
+ */
 const SHARES_MAX = 10_000;
 const POINTER_BYTES = 2;
 
-/** The place of one answer. */
+/** Describes the response that is being built. */
 export interface Slot {
+  /** A counter that increases with each response, and decides which record comes first. */
   readonly turn: number;
-  /** Where its records begin in the message, and how many bytes they may have. */
+  /** The byte offset in the message at which the records begin. */
   readonly offset: number;
+  /** The number of bytes available for records. */
   readonly room: number;
 }
 
@@ -31,12 +40,15 @@ export class Answers {
     this.#onLeftOut = onLeftOut;
   }
 
-  /** Agents begin at different machines. */
+  /** Returns a random start for a name's rotation, so that agents do not all begin with the same machine. */
   firstTurn(): number {
     return this.#rng.below(1 << 16);
   }
 
-  /** Resolvers reorder addresses and know no weights. So regions that share the traffic take turns at whole answers. */
+  /**
+   * Builds a response of A or AAAA records. These have no weights, and resolvers reorder them. To split traffic between
+   * regions, each response therefore contains a single region, drawn at random in proportion to its capacity slots.
+   */
   addresses({ byRegion, seats, count }: AddressSet, { turn, room }: Slot): Reply {
     const rotations = seats === undefined ? byRegion : [must(byRegion[this.#draw(seats)], "a region")];
     const ordered = rotations.map((rotation) => rotation.take(this.#recordsMax, turn, this.#rng));
@@ -47,18 +59,21 @@ export class Answers {
     return { code: CODE.NOERROR, answers, isTruncated: answers.length < selected.length };
   }
 
-  /** The share is cut before it is shuffled, so that a small datagram always has the same machines too. */
+  /**
+   * Builds an SRV response. It is truncated before it is shuffled, so even a small datagram always has the same
+   * machines.
+   */
   services(set: ServiceSet, client: string, slot: Slot): Reply {
-    const share = this.#shareOf(set, client);
-    if (share.length < set.count) this.#onLeftOut(set.count - share.length);
-    const sent = fitting(share, slot.room, ({ record }) => record.length);
+    const subset = this.#shareOf(set, client);
+    if (subset.length < set.count) this.#onLeftOut(set.count - subset.length);
+    const sent = fitting(subset, slot.room, ({ record }) => record.length);
     const ordered = new Rotation(sent).take(sent.length, slot.turn, this.#rng);
     if (set.byRegion.length > 1) ordered.sort((a, b) => a.priority - b.priority);
     return {
       code: CODE.NOERROR,
       answers: ordered.map(({ record }) => record),
       additionals: addressesOfTargets(ordered, slot),
-      isTruncated: sent.length < share.length,
+      isTruncated: sent.length < subset.length,
     };
   }
 
@@ -72,12 +87,15 @@ export class Answers {
     const known = this.#shares.get(key);
     if (known !== undefined) return known;
     const ordered = set.byRegion.map((services) => stableOrder(services, client));
-    const share = set.isWeighted || set.seats ? this.#weighted(ordered, set.seats) : select(ordered, this.#recordsMax);
-    this.#shares.set(key, share);
-    return share;
+    const subset = set.isWeighted || set.seats ? this.#weighted(ordered, set.seats) : select(ordered, this.#recordsMax);
+    this.#shares.set(key, subset);
+    return subset;
   }
 
-  /** Regions take turns in the result, so that a truncated datagram has some of each. */
+  /**
+   * Chooses records, and sets their SRV weights to reflect the regions' shares and the machines' weights. The regions
+   * are interleaved in the result, so that a truncated datagram contains some records of each.
+   */
   #weighted(ordered: readonly (readonly Service[])[], seats: readonly number[] | undefined): readonly Service[] {
     const inTurns = select(ordered, this.#recordsMax);
     const counts =
@@ -100,7 +118,10 @@ export class Answers {
   }
 }
 
-/** Saves clients a question for each target. A target has all its addresses or none, as the room allows. */
+/**
+ * Builds the additional section, which saves clients an address query for each SRV target. A target is included only if
+ * all its addresses fit.
+ */
 function addressesOfTargets(services: readonly Service[], { offset, room }: Slot): Bytes[] {
   let left = services.reduce((bytes, { record }) => bytes - record.length, room);
   let at = offset;

@@ -1,7 +1,11 @@
 /**
- * Answers DNS queries over UDP and TCP on one port. The number of waiting queries is limited, each message may have one
- * question, and idle connections are closed. An answer that is too large for a datagram has the records that fit, and is
- * marked as truncated, so that the client can ask again over TCP. While the main thread is stalled, no query is answered.
+ * The network side of the DNS server, which runs on the DNS thread. It receives queries over UDP and TCP on one port,
+ * and asks `Responder` for the replies. A query that needs data from the main thread is held and retried when the data
+ * arrives; while the main thread is stalled, no query is answered.
+ *
+ * The number of held queries is limited, each message may contain only one question, and idle connections are closed. A
+ * response that is too large for a datagram contains the records that fit, and is marked as truncated so that the
+ * client can retry over TCP.
  */
 import type { RemoteInfo } from "node:dgram";
 import type { Socket } from "node:net";
@@ -15,24 +19,30 @@ import { HEADER_BYTES } from "./wire.js";
 
 export interface DnsOptions extends Omit<ResponderOptions, "onResumed"> {
   readonly address: string;
-  /** An internal error has cost an answer; the client asks again. */
+  /** Reports an internal error that left a query unanswered. The client will retry. */
   readonly onFault: (thrown: unknown) => void;
 }
 
-/** A query that waits gets SERVFAIL once so many later ones have had to wait. A slow name therefore never keeps another one out. */
+/**
+ * A held query gets SERVFAIL once this many later queries have been held. Failing the oldest query instead of the
+ * newest means that a flood of queries for one slow name cannot lock out other names.
+ */
 const WAITING_MAX = 10_000;
-/** A query waits for its name and for host names, and again if they change meanwhile. After so many waits it gets SERVFAIL. */
+/**
+ * How often one query may wait before it gets SERVFAIL. It waits for its name's data and for host name lookups, and
+ * waits again if either changes in the meantime.
+ */
 const WAITS_MAX = 6;
 const CONNECTIONS_MAX = 256;
 const IDLE_MS = 5000;
-/** Unread answers per connection. Beyond this nothing more is read from it until it times out. */
+/** If a client leaves more response bytes than this unread, its connection is paused until it drains or times out. */
 const UNREAD_BYTES_MAX = 1 << 16;
-/** A query is a name and little more. */
+/** The largest accepted message. A real query contains little more than one name. */
 const MESSAGE_BYTES_MAX = 4096;
 
 interface Caller extends Arrival {
   send(reply: Buffer): void;
-  /** For a connection: one more of its queries is waiting, or one fewer. */
+  /** For TCP only: tracks how many of the connection's queries are being held. */
   countWaiting?(change: 1 | -1): void;
 }
 
@@ -47,6 +57,7 @@ export class DnsServer {
   readonly #responder: Responder;
   readonly #datagrams = new UdpSockets((message, from, socket) => this.#onDatagram(message, from, socket));
   #streams: Port | undefined;
+  /** The held queries, keyed by consecutive ticket numbers. */
   readonly #waiting = new Map<number, Asked>();
   #lastTicket = 0;
   #isClosed = false;
@@ -85,7 +96,7 @@ export class DnsServer {
     this.#onMessage(message, { transport: "datagram", client: unmapped(address), self: socket.address, send });
   }
 
-  /** Reads messages one after another, each after its length. */
+  /** Reads messages from a TCP connection, where each is preceded by a two-byte length. */
   #onConnection(socket: Socket): void {
     const caller = callerAt(socket);
     let rest: Buffer = Buffer.alloc(0);
@@ -118,16 +129,22 @@ export class DnsServer {
     }
   }
 
+  /** Replies to a query or holds it. On a retry, `awaited` is the main thread's result, or null if the wait failed. */
   #answer(asked: Asked, awaited?: NameAnswer): void {
     const { query, caller, waits } = asked;
-    // Even an error would keep some resolvers from turning to their next server.
-    if (this.#responder.names.isStalled()) return awaited === null ? undefined : void this.#hold(asked);
+    // Send nothing during a stall, because even an error would stop some resolvers from trying their next server.
+    if (this.#responder.names.isStalled()) {
+      if (awaited !== null) this.#hold(asked);
+      return;
+    }
     const outcome = this.#responder.respond(query, caller, waits > WAITS_MAX ? null : awaited);
     if (typeof outcome !== "function") return caller.send(encodeReply(query, outcome));
-    outcome(this.#retry.bind(this, this.#hold({ query, caller, waits: waits + 1 })));
+    // The reply is not ready. `outcome` calls back when the query should be retried.
+    const ticket = this.#hold({ query, caller, waits: waits + 1 });
+    outcome(this.#retry.bind(this, ticket));
   }
 
-  /** Returns the query's ticket. */
+  /** Holds a query and returns its ticket. Fails the query that is `WAITING_MAX` tickets older, if it is still held. */
   #hold(asked: Asked): number {
     const ticket = ++this.#lastTicket;
     this.#waiting.set(ticket, asked);
@@ -148,7 +165,7 @@ export class DnsServer {
   }
 }
 
-/** The connection stays open while one of its queries waits, even if the client has closed its own side. */
+/** Wraps a TCP connection. It stays open while any of its queries is held, even if the client has closed its side. */
 function callerAt(socket: Socket): Caller {
   const { remoteAddress = "", localAddress } = socket;
   let waiting = 0;

@@ -1,4 +1,8 @@
-/** Starts and stops the DNS thread, from the main thread. */
+/**
+ * Starts and stops the thread that runs the DNS server. The server has its own thread so that it keeps responding while
+ * the main thread waits for the disk. This file runs on the main thread, and sets up the message channel and the shared
+ * memory that connect the two threads.
+ */
 import { once } from "node:events";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { AppError } from "@patina/base";
@@ -6,15 +10,16 @@ import { type MainEndOptions, serveNames } from "./main-end.js";
 import type { DnsThreadData, DnsThreadEvent } from "./protocol.js";
 
 export interface DnsThreadOptions extends Omit<MainEndOptions, "rules">, Pick<DnsThreadData, "address" | "config"> {
+  /** Whether an operator has switched DNS off. */
   readonly isOff: () => boolean;
-  /** For callers that run from the source, where the thread's compiled file is elsewhere. */
+  /** Overrides the path of the thread's compiled entry point, for callers that run from the TypeScript sources. */
   readonly program?: URL;
 }
 
 export interface DnsThread {
   /** Call this when the result of `isOff` may have changed. */
   followSwitch(): void;
-  /** The machines for which answers have had no room since the last call. */
+  /** Returns how many machines were left out of responses for lack of room since the last call. */
   takeLeftOut(): number;
   close(): Promise<void>;
 }
@@ -32,7 +37,8 @@ export async function startDnsThread(options: DnsThreadOptions): Promise<DnsThre
 
   const { port1, port2: port } = new MessageChannel();
   const workerData: DnsThreadData = { address, config, port, isOff, leftOut };
-  // Without a listener for "error", a failed thread ends the process, which its service manager then restarts.
+  // There is deliberately no "error" listener. If the thread crashes, the process exits, and its service manager
+  // restarts it.
   const worker = new Worker(program, { workerData, transferList: [port], resourceLimits: RESOURCE_LIMITS });
   const stopServing = serveNames(port1, { ...options, rules: config.rules });
   const close = async (): Promise<void> => {

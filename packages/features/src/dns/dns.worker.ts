@@ -1,4 +1,8 @@
-/** The DNS thread. It owns the sockets, and never touches the database or any other file. */
+/**
+ * The entry point of the DNS thread, which `dns-thread.ts` starts. It runs the DNS server, and tells the main thread
+ * whether it could listen. The thread owns the sockets but never touches the database or any other file, so a slow disk
+ * cannot block it.
+ */
 import { parentPort, workerData } from "node:worker_threads";
 import { asAppError, messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";

@@ -1,4 +1,8 @@
-/** Answers DNS queries for apps. Manual: ops/guide/use/placement.md. */
+/**
+ * The optional feature that lets clients find an app's machines through DNS. This file declares the `[dns]`
+ * configuration section and, if the section is present, starts the DNS server on its own thread. Manual:
+ * ops/guide/use/placement.md.
+ */
 import { messageOf } from "@patina/base";
 import { addressSchema, type Feature } from "@patina/daemon";
 import { monotonicMs } from "@patina/system";
@@ -8,7 +12,7 @@ import type { RegionalContext } from "../context.js";
 import { addressesForOthers } from "../own-name.js";
 import type { DnsThread } from "./dns-thread.js";
 
-/** More addresses would not fit into a datagram, and clients try only a few. */
+/** The most records in one response. More would not fit into a datagram, and clients try only a few anyway. */
 const RECORDS_MAX = 16;
 const TTL_SECONDS = 5;
 

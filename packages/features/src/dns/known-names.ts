@@ -1,22 +1,37 @@
-/** The DNS thread's end of the channel: the names that the main thread has sent, and the questions that it has yet to answer. */
+/**
+ * The DNS thread's cache of names, and its side of the message channel to the main thread. The main thread decides what
+ * each name resolves to (its "meaning"), and pushes every later change. On a cache miss, this class sends the main
+ * thread a question and calls back with the result. It also reports which names are still in use, and watches the main
+ * thread's heartbeat to detect a stall.
+ */
 import { type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import type { Lookup } from "../host-names.js";
 import { exactKey, type NameQuestion, type SentMeaning, type ToDnsThread, type ToMainThread } from "./protocol.js";
 import type { Query } from "./query.js";
 import type { Bytes } from "./wire.js";
 
-/** A snapshot of the disk stalls the main thread for less. After a longer stall, a resolver's second server has better answers. */
+/**
+ * The main thread counts as stalled after this long without a heartbeat. That is longer than the pause caused by a disk
+ * snapshot. Beyond it, a resolver is better served by its second DNS server.
+ */
 const STALLED_AFTER_MS = 8000;
-/** Different names that wait for the main thread. Further ones get SERVFAIL. */
+/** The most distinct names that may be waiting for the main thread. Queries for further names get SERVFAIL. */
 const QUESTIONS_MAX = 10_000;
-/** A name in use is reported again well before the main thread would drop it, whether for its age or for a flood of new names. */
+/**
+ * Names in use are reported after this much time or this many new questions. That is well before the main thread would
+ * evict them, either as idle or to make room for a flood of new names.
+ */
 const REPORT_USE_EVERY = { ms: 5000, questions: 500 };
 
 export interface KnownName<Prepared> {
   readonly key: Bytes;
-  /** By series, the number of its next answer. They outlast changes of the app. */
+  /**
+   * The rotation counter for each combination of record type and transport. The counters survive changes to the app.
+   */
   readonly turns: number[];
+  /** The JSON that the main thread sent. It is kept to detect whether an update changes anything. */
   readonly meaning: string;
+  /** The meaning in the form that the responder uses. */
   readonly prepared: Prepared;
   isCurrent: boolean;
   /** The period in which its use was last reported. */
@@ -27,16 +42,18 @@ export interface KnownNamesOptions<Prepared> {
   readonly port: MessagePort;
   readonly nowMs: () => number;
   readonly prepare: (meaning: SentMeaning) => Prepared;
-  /** The main thread is back after a stall. */
+  /** Called when the main thread is running again after a stall. */
   readonly onResumed: () => void;
 }
 
-/** Null if the name could not be read. Undefined if it has been dropped since, and has to be asked for again. */
+/**
+ * The result of `ask`. Null if the lookup failed, and undefined if the name has been evicted and must be asked again.
+ */
 export type Answered<Prepared> = KnownName<Prepared> | null | undefined;
 
 export class KnownNames<Prepared> {
   readonly #options: KnownNamesOptions<Prepared>;
-  /** The main thread limits these, and says which to drop. */
+  /** The cache. The main thread enforces its size by saying which names to drop. */
   readonly #names = new Map<Bytes, KnownName<Prepared>>();
   readonly #questions = new Map<Bytes, ((answer: Answered<Prepared>) => void)[]>();
   readonly #lookups = new Map<number, (addresses: readonly string[] | undefined) => void>();
@@ -52,7 +69,10 @@ export class KnownNames<Prepared> {
     options.port.on("message", (message: ToDnsThread) => this.#onMessage(message));
   }
 
-  /** Call this before each query. A query may follow an acknowledged write, and still overtake the message about it. */
+  /**
+   * Processes all pending messages from the main thread, and must be called before each query. Otherwise, a query sent
+   * right after an acknowledged write could overtake the message about that write, and get the old records.
+   */
   catchUp(): void {
     for (let next; (next = receiveMessageOnPort(this.#options.port)) !== undefined;)
       this.#onMessage(next.message as ToDnsThread);
@@ -60,12 +80,12 @@ export class KnownNames<Prepared> {
 
   isStalled(): boolean {
     if (this.#options.nowMs() - this.#heartbeatMs < STALLED_AFTER_MS) return false;
-    // If the whole process was paused, the main thread can answer at once.
+    // The whole process may merely have been paused. In that case, the main thread answers this request at once.
     if (!this.#hasStalled) this.#send({ kind: "heartbeat-wanted" });
     return (this.#hasStalled = true);
   }
 
-  /** Undefined if the main thread has to be asked. */
+  /** Returns the cached name, or undefined if it is missing or outdated and the main thread has to be asked. */
   find({ name, lowerName }: Query): KnownName<Prepared> | undefined {
     const known = this.#names.get(lowerName) ?? this.#names.get(exactKey(name));
     if (known?.isCurrent !== true) return undefined;
@@ -76,7 +96,10 @@ export class KnownNames<Prepared> {
     return known;
   }
 
-  /** All queries for a name share one question. Its answer is sent after the last of them has arrived, so it is fresh for all. */
+  /**
+   * Asks the main thread about a name. Concurrent queries for the name share one question. The result is fresh for all
+   * of them, because it is sent after the last of them arrived.
+   */
   ask(question: NameQuestion, done: (answer: Answered<Prepared>) => void): void {
     const waiting = this.#questions.get(question.name);
     if (waiting !== undefined) return void waiting.push(done);
@@ -86,7 +109,7 @@ export class KnownNames<Prepared> {
     if (++this.#period.questions >= REPORT_USE_EVERY.questions) this.#reportUse();
   }
 
-  /** The main thread shares the host's resolver among all features. */
+  /** Resolves a host name through the main thread, which shares the system resolver fairly between all features. */
   readonly lookup: Lookup = async (host, turn) => {
     const id = ++this.#lastLookup;
     this.#send({ kind: "lookup", id, host, turn });
@@ -125,7 +148,8 @@ export class KnownNames<Prepared> {
       const before = this.#names.get(key);
       if (before !== undefined) before.isCurrent = isCurrent;
       if (meaning === undefined || meaning === before?.meaning) continue;
-      // A name has its exact key until the routers have told its other spellings.
+      // A name is cached under its case-sensitive key until the routers have said whether apps with other spellings
+      // exist. Carry its rotation over when it moves to the lower-case key.
       const { turns = [] } = before ?? this.#names.get(exactKey(key)) ?? {};
       const prepared = this.#options.prepare(JSON.parse(meaning) as SentMeaning);
       // Use is reported by key, so a name whose key has changed must be reported again.

@@ -1,4 +1,8 @@
-/** The main thread's end of the channel to the DNS thread. It reads names, looks up host names, and sends a heartbeat. */
+/**
+ * The main thread's side of the message channel to the DNS thread. It passes the DNS thread's questions about names to
+ * `NamePublisher`, and resolves machines' host names on that thread's behalf. It also sends a heartbeat every second,
+ * from which the DNS thread can tell whether the main thread is stalled.
+ */
 import type { MessagePort } from "node:worker_threads";
 import { everySeconds, type Stop } from "@patina/system";
 import { type Lookup, type LookupTurn, lookUpInTurn } from "../host-names.js";
@@ -9,6 +13,7 @@ import type { ToDnsThread, ToMainThread } from "./protocol.js";
 export interface MainEndOptions extends Omit<PublisherOptions, "send"> {
   /** Looks up the machines that are registered by host name; by default with this host's resolver. */
   readonly lookup?: Lookup | undefined;
+  /** Adjusts the resolved addresses so that other hosts can use them. */
   readonly forOthers?: ForOthers;
 }
 
@@ -16,7 +21,8 @@ export function serveNames(port: MessagePort, options: MainEndOptions): Stop {
   const { lookup = lookUpInTurn, forOthers } = options;
   const send = (message: ToDnsThread): void => port.postMessage(message);
   const names = new NamePublisher({ ...options, send });
-  // After a long stall, the other overdue timers run first, so the names that they outdate are sent before the heartbeat.
+  // `setImmediate` lets other overdue timers run first after a long stall. The names that they invalidate then reach
+  // the DNS thread before the heartbeat that makes it respond again.
   const beat = (): void =>
     void setImmediate(() => {
       names.flush();

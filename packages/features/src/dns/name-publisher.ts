@@ -1,9 +1,11 @@
 /**
- * Runs on the main thread, and tells the DNS thread what each asked name means.
+ * Keeps the DNS thread's cache of names up to date. This code runs on the main thread, and works out what each queried
+ * name resolves to (its "meaning") from the view, the agent's cache of subscribed apps.
  *
- * When an app changes, a microtask sends either the new meaning of each of its names, or word that the name is outdated. That happens
- * before the write is acknowledged, and the DNS thread reads its messages before each query, so no later query gets the old answer.
- * Outdated names are then refreshed in the background, so that they can be answered while the main thread waits for the disk.
+ * When an app changes, a microtask either sends the new meaning of each of its names or marks the name as outdated.
+ * That happens before the write is acknowledged, and the DNS thread reads its messages before each query, so no later
+ * query gets the old records. Outdated names are then refreshed in the background, so that the DNS thread can serve
+ * them even while the main thread waits for the disk.
  */
 import { AppError } from "@patina/base";
 import { defaultViewConfig, type Seen, type View } from "@patina/view";
@@ -20,25 +22,34 @@ export interface PublisherOptions extends NameOptions {
   readonly onFault: (thrown: unknown) => void;
 }
 
-/** Existing names may have so many machines together. Beyond that, the name that was idle longest is dropped. */
+/** The total number of machines in all cached names that exist. Beyond it, the least recently used name is evicted. */
 const MACHINES_MAX = 250_000;
-/** A name costs about as much memory as so many machines. */
+/** The fixed memory cost of one name, expressed as a number of machines. */
 const MACHINES_PER_NAME = 4;
-/** Resolvers try their search domains first, so absent names are kept too. They have their own limit, and displace no app. */
+/**
+ * Names that do not exist are cached too, because resolvers try their search domains first. They have a separate limit,
+ * so that they cannot evict the names of real apps.
+ */
 const ABSENT_NAMES_MAX = 2000;
-/** Names that wait for a region or a router. Further ones that would have to wait get SERVFAIL. */
+/** The most names that may be waiting for data from a region or a router. Further such names get SERVFAIL. */
 const WAITING_MAX = 1024;
-/** A name has two readings, each with two spellings. A question that would wait more often gets SERVFAIL. */
+/**
+ * How often one question may wait for an app before it gets SERVFAIL. A name can be split into app and region in two
+ * ways, and each way may need two spellings of the app.
+ */
 const WAITS_MAX = 5;
 /** Larger apps have their own queue, so that refreshing them delays neither a write nor a small app. */
 const SMALL_MACHINES_MAX = 100;
 const SMALL_BUDGET = { share: 0.15, burstMs: 500 };
 const LARGE_BUDGET = { share: 0.05, burstMs: 100 };
-/** On a very slow disk the next step may be seconds away, so after a stall one step refreshes as much as it can. */
+/**
+ * The duration of one refresh step. On a very slow disk the next step may be seconds away, so steps are longer after a
+ * stall.
+ */
 const STEP_MS = { usual: 10, afterStall: 250 };
 /** The heartbeat flushes every second, so a longer gap is a stall. */
 const STALL = { gapMs: 1500, rememberedMs: 30_000 };
-/** Looking for expired names takes a pass over all that can expire. */
+/** The shortest interval between checks for expired names, because each check scans all names that can expire. */
 const EXPIRY_STEP_MS = 50;
 const PENDING_RETRY_MS = 250;
 
@@ -47,9 +58,12 @@ type Pending = Extract<Meaning, { kind: "pending" }>;
 interface Published {
   readonly key: Bytes;
   readonly question: NameQuestion;
+  /** The app states from which the name's meaning was derived. */
   readonly grounds: readonly Seen[];
+  /** The regions that were known when the name was resolved. */
   readonly regions: View["regions"];
   readonly machines: number;
+  /** Called by the view when it changes or drops one of the dependencies. */
   readonly listener: (isDropped: boolean) => void;
   askedMs: number;
   isCurrent: boolean;
@@ -61,10 +75,11 @@ export class NamePublisher {
   readonly #absent: LRUCache<Bytes, Published>;
   readonly #small: RefreshQueue<Published>;
   readonly #large: RefreshQueue<Published>;
-  /** Names that have to be read again at a certain time, even if nothing changes. */
+  /** Names that must be resolved again at a given time, even if nothing changes. */
   readonly #expiring = new Map<Published, number>();
   #nextExpiryMs = Infinity;
   #regions: View["regions"];
+  /** The updates that the next flush will send, together with `#answers`. */
   #states = new Map<Bytes, NameState | null>();
   #answers: [Bytes, Bytes | null][] = [];
   #timer: { readonly handle: NodeJS.Timeout; readonly dueMs: number } | undefined;
@@ -92,6 +107,7 @@ export class NamePublisher {
     this.#absent.clear();
   }
 
+  /** Handles a question from the DNS thread. If the app's data has not arrived yet, it waits and tries again. */
   answer(question: NameQuestion, waits = 0): void {
     if (this.#isClosed) return;
     let key: Bytes | null = null;
@@ -114,7 +130,7 @@ export class NamePublisher {
     this.#flushSoon();
   }
 
-  /** Counts as a question about each name, so that the view keeps following its app. */
+  /** Records that clients are still querying these names, so that the view stays subscribed to their apps. */
   noteInUse(keys: readonly Bytes[]): void {
     const nowMs = this.#options.nowMs();
     for (const name of keys.flatMap((key) => this.#find(key) ?? [])) {
@@ -150,7 +166,7 @@ export class NamePublisher {
   #planNextStep(): void {
     const dueMs = Math.min(this.#small.dueMs, this.#large.dueMs, this.#nextExpiryMs);
     const afterMs = Math.max(0, dueMs - this.#options.nowMs());
-    // The heartbeat flushes every second, and plans later steps in time.
+    // No timer is needed for a step more than a second away, because the heartbeat's flush will schedule it in time.
     if (afterMs > 1000 || dueMs >= (this.#timer?.dueMs ?? Infinity)) return;
     clearTimeout(this.#timer?.handle);
     const step = (): void => {
@@ -177,7 +193,7 @@ export class NamePublisher {
 
   readonly #refresh = (name: Published): void => {
     const { view, nowMs } = this.#options;
-    // The view also keeps an app for its other callers, so it does not drop every name that nobody asks for.
+    // Drop an idle name here. The view may never drop its app, because other interfaces may still be using it.
     if (nowMs() - name.askedMs > defaultViewConfig.idleMs) return this.#drop(name);
     try {
       if (name.regions === view.regions && name.grounds.every((seen) => seen.recheck(nowMs())))
@@ -191,7 +207,7 @@ export class NamePublisher {
     }
   };
 
-  /** Replaces `before` with a new reading. Throws `too-many`. */
+  /** Resolves a name, and caches the result in place of `before`. Throws `too-many` if the view is full. */
   #read(question: NameQuestion, before: Published | undefined, askedMs: number): Published | Pending {
     const { meaning, grounds, dependsOnCase } = new Reading(question.labels, this.#options);
     if (meaning.kind === "pending") return meaning;
@@ -199,7 +215,7 @@ export class NamePublisher {
     const sent: SentMeaning =
       meaning.kind === "exists" ? { ...meaning, app, isConsulName: question.labels.own === undefined } : meaning;
     const name: Published = {
-      // Without routers, `web` may be unknown although `Web` is still known.
+      // Cache an unknown name case-sensitively: while routers are down, `web` may be unknown although `Web` is known.
       key: dependsOnCase || meaning.kind === "unknown" ? exactKey(question.name) : question.lowerName,
       question,
       grounds,
@@ -218,7 +234,10 @@ export class NamePublisher {
     return name;
   }
 
-  /** The view gives callers of a very large app the same state for a moment after a change. Such a meaning serves only one question. */
+  /**
+   * Marks a name as current if it was derived from the latest state of its apps. For a moment after a very large app
+   * changes, the view keeps returning the previous state. A meaning derived from that state serves only one question.
+   */
   #confirm(name: Published): void {
     const nowMs = this.#options.nowMs();
     if (!name.grounds.every((seen) => seen.isLatest(nowMs))) return this.#outdate(name);
@@ -227,7 +246,7 @@ export class NamePublisher {
     this.#mark(name, true);
   }
 
-  /** Reads nothing, because the change may be half applied. */
+  /** Queues a name for a refresh. It does not resolve the name now, because the change may be only half applied. */
   #outdate(name: Published): void {
     this.#queueOf(name).add(name);
     this.#expiring.delete(name);
@@ -246,7 +265,10 @@ export class NamePublisher {
     this.#nextExpiryMs = Math.min(this.#nextExpiryMs, atMs);
   }
 
-  /** A new region changes how every name is split into an app and a region. */
+  /**
+   * Invalidates expired names, or all names if the regions have changed, since a new region changes how names are
+   * split.
+   */
   #expire(): void {
     const [{ regions }, nowMs] = [this.#options.view, this.#options.nowMs()];
     if (regions !== this.#regions)
@@ -278,7 +300,7 @@ export class NamePublisher {
     this.#flushSoon();
   }
 
-  /** An `AppError` only says that the view is full. */
+  /** Reports unexpected errors. An `AppError` is expected here, and only means that the view is full. */
   #report(thrown: unknown): void {
     if (!(thrown instanceof AppError)) this.#options.onFault(thrown);
   }

@@ -1,14 +1,15 @@
 /**
- * What a name below the domain means, by the view:
+ * Works out which machines a DNS name stands for (its `Meaning`), using the view, which is the agent's cache of
+ * subscribed apps. `name-publisher.ts` calls this on the main thread. These names are supported:
  *
  *   <app>.<domain>            the regions that get a share of the traffic: usually the nearest where the app runs
  *   <app>.<region>.<domain>   a given region
  *   <app>.all.<domain>        every region; SRV records prefer the nearest
  *
- * `readConsulName` has the names below `consul`.
+ * Names under `consul` are parsed by `readConsulName`.
  *
- * An app's name may have dots, which a region's name never has. A name with others below it exists, since resolvers take
- * NXDOMAIN for the end of all of them (RFC 8020).
+ * An app's name may contain dots, but a region's name never does. A name that has other names below it, such as `shop`
+ * above the app `api.shop`, must exist, because resolvers apply NXDOMAIN to all names below it as well (RFC 8020).
  */
 import { appNameProblem } from "@patina/base";
 import { type EndpointRules, readConsulName, WEIGHTS } from "@patina/endpoints";
@@ -21,86 +22,100 @@ interface RegionPlace extends RegionTargets {
   readonly isPassing: boolean;
 }
 
-/** The labels before each of the two domains, in the question's case. Undefined for a name outside it. */
+/**
+ * The labels in front of the agent's own domain and of `consul`, as spelt in the query. Undefined if not in that
+ * domain.
+ */
 export interface Labels {
   readonly own: readonly string[] | undefined;
   readonly consul: readonly string[] | undefined;
 }
 
 export type Meaning =
-  /** Without places, the name exists but has no records. */
+  /** `places` lists the machines by region. If it is empty, the name exists but has no records. */
   | { readonly kind: "exists"; readonly places: readonly RegionPlace[] }
   | { readonly kind: "absent" }
   | { readonly kind: "unknown" }
   /** A name below `consul` in a form that only Consul answers, such as a node's. */
   | { readonly kind: "unsupported" }
-  /** Ask again once the view has settled this app. */
+  /** The app's data has not arrived yet. Resolve the name again once the view has it. */
   | { readonly kind: "pending"; readonly app: string; readonly need: Need };
 
 export interface NameOptions {
   readonly view: View;
   readonly rules: EndpointRules;
-  /** At a worker. */
+  /** The worker's region. Undefined on a router. */
   readonly ownRegion: string | undefined;
 }
 
-/** Instead of a region's name. */
+/** The label that takes the place of a region's name to select all regions. */
 const EVERYWHERE = "all";
 const EMPTY: Meaning = { kind: "exists", places: [] };
 const ABSENT: Meaning = { kind: "absent" };
 const UNKNOWN: Meaning = { kind: "unknown" };
 
-/** `nearest` is one region, and `shared` all that get a share. */
+/**
+ * The regions that a name selects. `nearest` is a single region, and `shared` is all that get a share of the traffic.
+ */
 type Scope = "shared" | "nearest" | "everywhere" | { readonly region: string };
 
-/** The reading of one name. Throws `too-many`. */
+/** Resolves one name, and records what the result depends on. The constructor throws `too-many` if the view is full. */
 export class Reading {
   readonly meaning: Meaning;
-  /** The meaning holds while these are current, and the view has the same regions. */
+  /** The app states that were consulted. The meaning is valid while they are current and the regions stay the same. */
   readonly grounds: Seen[] = [];
-  /** Whether the name in another case may mean another app. */
+  /** Whether a different capitalisation of the name might refer to a different app. */
   dependsOnCase = false;
   readonly #options: NameOptions;
 
-  /** If the agent's own domain is below `consul`, its names keep their meaning. */
+  /**
+   * A name can be in both domains if the agent's domain is under `consul`. The agent's own scheme then takes priority.
+   */
   constructor({ own, consul }: Labels, options: NameOptions) {
     this.#options = options;
-    const released = own && (own.includes("") ? ABSENT : this.#read(own));
-    // While a region is silent, nobody can rule out an app such as `primary.db`. That must not fail the names of all others.
-    const isOpen = released === UNKNOWN && this.grounds.every(({ placement }) => placement.regions.length === 0);
-    const asConsul =
-      consul && (released === undefined || released === ABSENT || isOpen) ? this.#readConsul(consul) : undefined;
-    this.meaning = (isOpen && asConsul === ABSENT ? released : asConsul) ?? released ?? { kind: "unsupported" };
+    const ownMeaning = own && (own.includes("") ? ABSENT : this.#read(own));
+    // While a region is unreachable, an app called `primary.db` cannot be ruled out. That must not break Consul's
+    // interpretation of the same name, as the app `db` with the tag `primary`.
+    const isUndecided = ownMeaning === UNKNOWN && this.grounds.every(({ placement }) => placement.regions.length === 0);
+    const mayBeConsulName = ownMeaning === undefined || ownMeaning === ABSENT || isUndecided;
+    const consulMeaning = consul && mayBeConsulName ? this.#readConsul(consul) : undefined;
+    if (isUndecided && consulMeaning === ABSENT) this.meaning = UNKNOWN;
+    else this.meaning = consulMeaning ?? ownMeaning ?? { kind: "unsupported" };
   }
 
-  /** Consul has no name without machines. */
+  /** Resolves a name under `consul`. As in Consul, a service without machines does not exist. */
   #readConsul(labels: readonly string[]): Meaning | undefined {
     const { view, ownRegion } = this.#options;
     const name = readConsulName(labels);
     if (name === undefined) return this.#isAboveConsulNames(labels) ? EMPTY : undefined;
     const { app, tags, scope } = name;
-    if (app.startsWith("_") && labels[0] === app && !view.isKnown(app)) return EMPTY; // Above `_APP._TAG.service`.
+    // The name may be the parent of `_APP._TAG.service`.
+    if (app.startsWith("_") && labels[0] === app && !view.isKnown(app)) return EMPTY;
     const own = ownRegion === undefined ? "nearest" : { region: ownRegion };
     const meaning = this.#find([app], scope === "own" ? own : scope, tags);
     return meaning.kind === "exists" && meaning.places.length === 0 ? ABSENT : meaning;
   }
 
-  /** Such as `service.consul` and `iad.consul`, which a resolver asks for on its way to an app. */
+  /** Whether this is a parent name such as `service.consul` or `iad.consul`, which a resolver may query first. */
   #isAboveConsulNames(labels: readonly string[]): boolean {
     const { view, ownRegion } = this.#options;
     const name = labels.join(".").toLowerCase().replace(/\.dc$/, "");
     return /^(query|dc|service(\.[^.]+)?)$/.test(name) || name === ownRegion || view.regions.has(name);
   }
 
+  /**
+   * Resolves a name in the agent's domain: first as `<app>.<region>`, and then as an app whose name has all the labels.
+   */
   #read(labels: readonly string[]): Meaning {
     const scope = this.#scopeOf(labels.at(-1)?.toLowerCase() ?? "");
     const inScope = scope !== undefined && labels.length > 1 ? this.#find(labels.slice(0, -1), scope) : undefined;
     if (inScope?.kind === "pending" || (inScope?.kind === "exists" && inScope !== EMPTY)) return inScope;
     const whole = this.#find(labels, "shared");
     if (whole.kind === "pending" || whole.kind === "exists") return whole;
-    // A resolver may ask for a region's name on its way to an app, so that name must not fail while the routers are away.
+    // A resolver may query a region's name before an app's, so that name must not fail while the routers are down.
     if (scope !== undefined && labels.length === 1) return EMPTY;
-    // The own region can deny an app by itself, but the whole name may be that of an app elsewhere.
+    // A worker in `iad` knows that `web` is absent there, but without the full index it cannot rule out an app called
+    // `web.iad` elsewhere.
     if (inScope === ABSENT && this.grounds.some(({ hasPartialMap }) => hasPartialMap)) return UNKNOWN;
     return inScope ?? whole;
   }
@@ -116,6 +131,7 @@ export class Reading {
     const name = labels.join(".");
     const lower = name.toLowerCase();
     if (appNameProblem(lower) !== undefined) return ABSENT;
+    // `need` tells the view how much to subscribe to. A name in the worker's own region needs no other regions.
     const usual = view.needFor(rules);
     const isOwn = typeof scope !== "string" && scope.region === ownRegion && tags.length === 0;
     const need = usual === "endpoints" && isOwn ? "own" : usual;
@@ -134,7 +150,9 @@ export class Reading {
     return meaning === ABSENT && inLowerCase.names?.isAbove === true ? EMPTY : meaning;
   }
 
-  /** No region is nearer than a worker's own, so no router can change such an answer. */
+  /**
+   * Whether the worker's own region decides the result. No region is nearer, so there is no need to wait for a router.
+   */
   #isOwn([first]: readonly RegionPlace[], scope: Scope, tags: readonly string[]): boolean {
     if (scope === "everywhere" || first === undefined) return false;
     return first.region === this.#options.ownRegion && (first.isPassing || tags.length === 0);
@@ -154,7 +172,7 @@ function placesOf({ regions }: CallerList, scope: Scope): RegionPlace[] {
   });
 }
 
-/** The DNS cannot mark an answer as incomplete, so it denies nothing that a silent region may have. */
+/** DNS cannot mark a response as incomplete, so an empty list is "unknown" until every relevant region has reported. */
 function withoutEndpoints({ isTold, regions }: CallerList): Meaning {
   if (!isTold) return UNKNOWN;
   return regions.length > 0 ? { kind: "exists", places: [] } : ABSENT;

@@ -1,4 +1,8 @@
-/** The messages between the agent's main thread, which decides what each name means, and the DNS thread, which answers queries. */
+/**
+ * Defines the messages between the agent's main thread and its DNS thread. The main thread decides what each name
+ * resolves to (its "meaning"). The DNS thread caches the meanings, answers queries from them, and sends a question when
+ * a name is missing or outdated.
+ */
 import type { MessagePort } from "node:worker_threads";
 import type { ErrorCode } from "@patina/base";
 import type { LookupTurn } from "../host-names.js";
@@ -26,32 +30,36 @@ export interface NameState {
 export type ToDnsThread =
   | {
       readonly kind: "names";
-      /** By key. Null drops the name. */
+      /** Updates to the cache, by cache key. Null evicts the name. */
       readonly states: ReadonlyMap<Bytes, NameState | null>;
-      /** For each name that was asked, its key. Null if it could not be read. */
+      /** Responses to questions: each name with its cache key, or with null if it could not be resolved. */
       readonly answers: readonly (readonly [name: Bytes, key: Bytes | null])[];
     }
   | { readonly kind: "heartbeat" }
-  /** Without addresses, the lookup has failed. */
+  /** The result of a host name lookup. `addresses` is undefined if the lookup failed. */
   | { readonly kind: "addresses"; readonly id: number; readonly addresses: readonly string[] | undefined };
 
 export type ToMainThread =
   | { readonly kind: "question"; readonly question: NameQuestion }
-  /** Clients still ask for these keys. */
+  /** Clients are still querying these names, so they should stay cached. */
   | { readonly kind: "in-use"; readonly keys: readonly Bytes[] }
   | { readonly kind: "heartbeat-wanted" }
   | { readonly kind: "lookup"; readonly id: number; readonly host: string; readonly turn: LookupTurn };
 
+/** The data with which the DNS thread is started. */
 export interface DnsThreadData {
   readonly address: string;
   readonly config: DnsConfig;
   readonly port: MessagePort;
-  /** One cell each, in shared memory, so that a switch and a scrape need no round trip. */
+  /** One cell of shared memory that is 1 while DNS is switched off, so that switching needs no message. */
   readonly isOff: Int32Array;
+  /**
+   * One cell of shared memory that counts machines left out of responses, so that a metrics scrape needs no message.
+   */
   readonly leftOut: BigUint64Array;
 }
 
-/** What the thread reports about itself. */
+/** The DNS thread's reports of its startup result and of later internal errors. */
 export type DnsThreadEvent =
   | { readonly kind: "listening" }
   | {
@@ -62,7 +70,10 @@ export type DnsThreadEvent =
     }
   | { readonly kind: "fault"; readonly message: string };
 
-/** A name's key is normally its lower-case form. This is the key of a name whose case matters. No name begins with that byte. */
+/**
+ * Returns the cache key for a name whose case matters. Other names use their lower-case form as the key. The two cannot
+ * collide, because no encoded name begins with the byte 0xff.
+ */
 export function exactKey(name: Bytes): Bytes {
   return `\xff${name}`;
 }

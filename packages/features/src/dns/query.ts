@@ -1,29 +1,33 @@
-/** Reads what a reply needs from a query (RFC 1035, 4.1; EDNS: RFC 6891), and skips the rest. */
+/**
+ * Parses an incoming DNS query (RFC 1035, 4.1) and its optional EDNS record (RFC 6891). The DNS server calls this for
+ * every message, so it extracts only the fields that a reply needs, and skips the rest.
+ */
 import { type Bytes, HEADER_BYTES, LABEL_BYTES_MAX, NAME_BYTES_MAX, TYPE } from "./wire.js";
 
 export interface Query {
   readonly id: number;
   readonly wantsRecursion: boolean;
-  /** As it was sent. Resolvers vary its case, and accept only a reply that has the same. */
+  /** The name exactly as it was sent. Some resolvers randomise its case, and accept only a reply that matches it. */
   readonly name: Bytes;
   readonly lowerName: Bytes;
   readonly type: number;
   readonly class: number;
-  /** Undefined without an OPT record. */
+  /** The client's EDNS settings, or undefined if the query has no OPT record. */
   readonly edns: { readonly version: number; readonly datagramBytes: number } | undefined;
 }
 
+/** The byte offsets of the header's four record counts. */
 const [QUESTIONS_AT, ANSWERS_AT, AUTHORITIES_AT, ADDITIONALS_AT] = [4, 6, 8, 10];
-/** Type and class. */
+/** The size of the type and the class that follow a question's name. */
 const QUESTION_TAIL_BYTES = 4;
-/** Type, class, time to live, and the data's length in the last two. */
+/** The size of a record's fixed fields: type, class, time to live and, in the last two bytes, the data's length. */
 const RECORD_HEAD_BYTES = 10;
 const POINTER_FROM = 0xc0;
 const [CAPITAL_A, CAPITAL_Z, TO_LOWER] = [0x41, 0x5a, 0x20];
 
 const lowered = Buffer.alloc(NAME_BYTES_MAX);
 
-/** `message` has a whole header. Undefined if it is malformed, or has not exactly one question. */
+/** Returns undefined unless the message is well formed and has exactly one question. Its header must be complete. */
 export function readQuery(message: Buffer): Query | undefined {
   if (message.readUInt16BE(QUESTIONS_AT) !== 1) return undefined;
   const nameEnd = endOfLabels(message, HEADER_BYTES) + 1;
@@ -57,7 +61,7 @@ export function readQuery(message: Buffer): Query | undefined {
   };
 }
 
-/** The place of the first byte that does not begin a label. It may lie beyond the message. */
+/** Returns the offset of the first byte that does not start a label. The offset may lie beyond the message. */
 function endOfLabels(message: Buffer, start: number): number {
   let at = start;
   for (let length = message[at] ?? 0; length > 0 && length <= LABEL_BYTES_MAX; length = message[at] ?? 0)
@@ -65,7 +69,9 @@ function endOfLabels(message: Buffer, start: number): number {
   return at;
 }
 
-/** Undefined if the name has no capitals. The length of a label is too small to be taken for one. */
+/**
+ * Returns undefined if the name has no capitals. Length bytes are at most 63, so they are never mistaken for capitals.
+ */
 function inLowerCase(message: Buffer, nameEnd: number): Bytes | undefined {
   let hasCapitals = false;
   for (let at = HEADER_BYTES; at < nameEnd; at++) {

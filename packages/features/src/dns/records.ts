@@ -1,4 +1,8 @@
-/** The records of one name. Each type is encoded when it is first asked for, and again only if a host name gets other addresses. */
+/**
+ * Encodes the machines of one DNS name as A, AAAA and SRV records, from which `answers.ts` then picks those for each
+ * response. Each record type is encoded on its first query and cached. Machines may be registered by host name instead
+ * of IP address, and the records are encoded again whenever such a name resolves to different addresses.
+ */
 import { isIP } from "node:net";
 import type { Endpoint } from "@patina/endpoints";
 import type { HostNames } from "../host-names.js";
@@ -9,45 +13,51 @@ import type { Zone } from "./zone.js";
 
 export interface RegionTargets {
   readonly machines: readonly (Pick<Endpoint, "host" | "port"> & Weighted)[];
-  /** Set if the regions share the traffic. Otherwise a region's place in the list is the priority of its SRV records. */
+  /**
+   * The region's capacity slots, which are its relative share of the traffic. If unset, the regions do not split the
+   * traffic, and a region's position in the list becomes the priority of its SRV records.
+   */
   readonly seats?: number;
 }
 
-/** By region, the nearest first. */
+/** A name's machines, grouped by region with the nearest first. */
 export type Places = readonly RegionTargets[];
 
 export interface AddressSet {
   readonly byRegion: readonly Rotation<Bytes>[];
-  /** By region, if several share the traffic. A region without such an address has none. */
+  /**
+   * Each region's capacity slots, if several regions split the traffic. A region without records of this type has 0.
+   */
   readonly seats: readonly number[] | undefined;
   readonly count: number;
 }
 
+/** One machine's SRV record. */
 export interface Service extends Weighted {
-  /** `HOST PORT`. */
+  /** Identifies the machine as `HOST PORT`. */
   readonly key: string;
   readonly priority: number;
   readonly record: Bytes;
   readonly host: string;
-  /** The target's address records, without their owner. */
+  /** The target's address records without their leading name, which is added when a response is built. */
   readonly addresses: readonly Bytes[];
 }
 
 export interface ServiceSet {
-  /** No other set has it. */
+  /** A unique number, for use in cache keys. */
   readonly id: number;
   readonly byRegion: readonly (readonly Service[])[];
-  /** As in an `AddressSet`. */
+  /** Each region's capacity slots, as in `AddressSet`. */
   readonly seats: readonly number[] | undefined;
-  /** Some region has machines of different weights. */
+  /** Whether any region has machines with different weights. */
   readonly isWeighted: boolean;
   readonly count: number;
 }
 
-/** Owner, type, class, time to live, length, priority, weight and port precede it. */
+/** The target's offset in an SRV record. It follows the name, type, class, TTL, length, priority, weight and port. */
 export const SRV_TARGET_AT = 18;
 const SRV_WEIGHT_AT = 14;
-/** How often a name that is asked for makes sure that its host names are looked up again when they are due. */
+/** How often a queried name checks whether its machines' host names are due for another lookup. */
 const HOSTS_CHECK_EVERY_MS = 1000;
 
 let lastSetId = 0;
@@ -57,7 +67,7 @@ export class Records {
   readonly #places: Places;
   readonly #zone: Zone;
   readonly #hosts: HostNames;
-  /** The host names, with the addresses that the records have. Undefined for an app without any. */
+  /** The addresses that the records currently use for each host name. Undefined if no machine has a host name. */
   readonly #named: Map<string, readonly Bytes[]> | undefined;
   #hostsEdition = -1;
   #hostsCheckMs = -Infinity;
@@ -76,7 +86,7 @@ export class Records {
     this.#lookingUp = hosts.firstLookups(names)?.then(() => (this.#lookingUp = undefined));
   }
 
-  /** Set while some host names are new. An answer that did not wait would lack their machines. */
+  /** Set while new host names are being looked up. A response must wait for it, or it would omit their machines. */
   get lookingUp(): Promise<unknown> | undefined {
     return this.#lookingUp;
   }
@@ -86,7 +96,7 @@ export class Records {
     return this.#named !== undefined && this.addresses(TYPE.ANY).count === 0;
   }
 
-  /** Takes over what lookups have found. */
+  /** Picks up new lookup results, and discards the encoded records if any address has changed. */
   refresh(clock: () => number): void {
     if (this.#named === undefined) return;
     const nowMs = clock();
@@ -102,14 +112,16 @@ export class Records {
     }
   }
 
-  /** For A, AAAA or ANY. Only records of that type count, each once: others must not take up places in the answer. */
+  /**
+   * Returns the records for an A, AAAA or ANY query. Duplicates and other types are removed, so they use up no places.
+   */
   addresses(type: number): AddressSet {
     if (type === TYPE.A) return (this.#addresses.v4 ??= this.#encodeAddresses(type));
     if (type === TYPE.AAAA) return (this.#addresses.v6 ??= this.#encodeAddresses(type));
     return (this.#addresses.both ??= this.#encodeAddresses(type));
   }
 
-  /** An endpoint without a port has no SRV record. */
+  /** Returns the SRV records. A machine without a port gets none. */
   services(): ServiceSet {
     if (this.#services !== undefined) return this.#services;
     const isNew = firstTimes();
@@ -164,13 +176,13 @@ export class Records {
   }
 }
 
-/** The service with this weight in its record. */
+/** Returns a copy whose encoded SRV record has the given weight. */
 export function withSrvWeight(service: Service, weight: number): Service {
   const { record: plain } = service;
   return { ...service, record: plain.slice(0, SRV_WEIGHT_AT) + u16(weight) + plain.slice(SRV_WEIGHT_AT + 2) };
 }
 
-/** Returns a test that each text passes once. */
+/** Returns a predicate that is true only the first time that it sees each text. */
 function firstTimes(): (text: string) => boolean {
   const seen = new Set<string>();
   return (text) => seen.size < seen.add(text).size;

@@ -1,19 +1,27 @@
-/** A queue of background work that may use only a share of the thread's time. */
+/**
+ * A queue of background work that may use only a fixed fraction of the thread's time. `name-publisher.ts` uses it to
+ * refresh outdated DNS names without delaying writes. It works like a token bucket: with a share of 0.1, for example,
+ * 10 ms of work uses up the budget of 100 ms.
+ */
 
 export interface RefreshBudget {
+  /** The fraction of the thread's time that the queue may use. */
   readonly share: number;
   /** Unused time is saved up to this amount, so that an occasional change is handled at once. */
   readonly burstMs: number;
 }
 
-/** A longer step was probably paused, and must not hold the queue up for minutes. */
+/**
+ * The most that one step is charged. A longer step was probably a paused process, and must not block the queue for
+ * minutes.
+ */
 const CHARGED_MS_MAX = 250;
 
 export class RefreshQueue<T> {
   readonly items = new Set<T>();
   readonly #budget: RefreshBudget;
   readonly #nowMs: () => number;
-  /** When the work so far will have been paid for. */
+  /** The time at which the budget will have covered all the work done so far. */
   #paidAtMs = -Infinity;
 
   constructor(budget: RefreshBudget, nowMs: () => number) {
@@ -26,7 +34,7 @@ export class RefreshQueue<T> {
     return this.items.size === 0 ? Infinity : this.#paidAtMs - this.#budget.burstMs / this.#budget.share;
   }
 
-  /** Handles at least one item if the budget allows a step. */
+  /** If the budget allows, processes items for about `stepMs`, and always at least one. */
   step(stepMs: number, work: (item: T) => void): void {
     const beganMs = this.#nowMs();
     if (beganMs < this.dueMs) return;

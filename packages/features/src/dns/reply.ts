@@ -1,4 +1,8 @@
-/** Puts the message around a reply's records. */
+/**
+ * Assembles a DNS response message from records that are already encoded, by adding the header, the question and the
+ * EDNS record. It also calculates how many bytes a response has for records, which depends on the transport and on the
+ * datagram size that the client accepts.
+ */
 import type { Query } from "./query.js";
 import { type Bytes, HEADER_BYTES, TYPE, u16, u32 } from "./wire.js";
 
@@ -10,16 +14,21 @@ export type Transport = "datagram" | "stream";
 export interface Reply {
   readonly code: Code;
   readonly answers?: readonly Bytes[];
-  /** Tells resolvers how long to cache a negative answer (RFC 2308). Without it they ask every time. */
+  /**
+   * The SOA record that tells resolvers how long to cache a negative response (RFC 2308). Without it, they ask every
+   * time.
+   */
   readonly authority?: Bytes;
   readonly additionals?: readonly Bytes[];
-  /** Further answers did not fit. Some clients, such as HAProxy, use the reply as it is and never ask over TCP. */
+  /**
+   * Set if some records did not fit. Some clients, such as HAProxy, use the reply as it is and never retry over TCP.
+   */
   readonly isTruncated?: boolean;
-  /** The name lies outside the domain. */
+  /** Set if the name is outside the server's domain, so that the reply is not marked as authoritative. */
   readonly isForeign?: boolean;
 }
 
-/** The size of a datagram without EDNS, and with it. */
+/** The largest message over plain UDP, over UDP with EDNS, and over TCP. */
 const PLAIN_BYTES = 512;
 const EDNS_BYTES_MAX = 1232;
 const STREAM_BYTES = 65_535;
@@ -28,12 +37,12 @@ const [IS_REPLY, AUTHORITATIVE, TRUNCATED, RECURSION_DESIRED] = [0x8000, 0x400, 
 const NONE: readonly Bytes[] = [];
 const USUAL_OPT = optRecord(CODE.NOERROR);
 
-/** Where the first answer begins. */
+/** Returns the byte offset of the first answer record. */
 export function answersAt({ name }: Query): number {
   return HEADER_BYTES + name.length + QUESTION_TAIL_BYTES;
 }
 
-/** The bytes that a reply has for its records. */
+/** Returns the number of bytes available for records in the reply. */
 export function roomFor(query: Query, transport: Transport): number {
   const { edns } = query;
   const datagramBytes = Math.min(EDNS_BYTES_MAX, Math.max(PLAIN_BYTES, edns?.datagramBytes ?? 0));
@@ -41,7 +50,7 @@ export function roomFor(query: Query, transport: Transport): number {
   return (transport === "stream" ? STREAM_BYTES : datagramBytes) - answersAt(query) - optBytes;
 }
 
-/** The first items whose records fit into so many bytes. */
+/** Returns the longest prefix of `items` that fits into `room` bytes. */
 export function fitting<T>(items: readonly T[], room: number, bytesOf: (item: T) => number): readonly T[] {
   let left = room;
   const tooMany = items.findIndex((item) => (left -= bytesOf(item)) < 0);
@@ -71,7 +80,7 @@ export function encodeReply(query: Query, reply: Reply): Buffer {
   return message;
 }
 
-/** The reply to a message whose question is not understood. It repeats the id and the kind of the request. */
+/** Builds a header-only reply to a message that was not understood. It echoes the id, the opcode and the RD flag. */
 export function encodeBare(request: Buffer, code: Code): Buffer {
   const message = Buffer.alloc(HEADER_BYTES);
   message.writeUInt16BE(request.readUInt16BE(0), 0);
@@ -79,7 +88,7 @@ export function encodeBare(request: Buffer, code: Code): Buffer {
   return message;
 }
 
-/** A query with EDNS gets an OPT record back (RFC 6891, 6.1.1). It has the upper bits of the code. */
+/** Builds the OPT record that a query with EDNS must get back (RFC 6891, 6.1.1). It carries the code's upper bits. */
 function optRecord(code: Code): Bytes {
   return ["\0", u16(TYPE.OPT), u16(EDNS_BYTES_MAX), u32((code >> 4) << 24), u16(0)].join("");
 }

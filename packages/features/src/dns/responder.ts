@@ -1,6 +1,8 @@
 /**
- * Turns a query into its reply: addresses if found, NXDOMAIN if absent, SERVFAIL if unknown. The main thread sends the meaning of each
- * asked name and every change of it, so most replies are ready at once. Only new names, new host names and outdated names wait.
+ * Decides the reply to each DNS query: records if the app is found, NXDOMAIN if it is absent, and SERVFAIL if that is
+ * unknown. It runs on the DNS thread, and is called by `dns-server.ts`. The main thread sends what each queried name
+ * resolves to, and every later change, so most replies come straight from a cache. A query has to wait only for a new
+ * or outdated name, or for the first lookup of a machine's host name.
  */
 import { CONSUL_DOMAIN } from "@patina/endpoints";
 import { HostNames } from "../host-names.js";
@@ -16,15 +18,15 @@ import { addressIn, type DnsConfig, Zone } from "./zone.js";
 export interface ResponderOptions extends Omit<KnownNamesOptions<Prepared>, "prepare"> {
   readonly config: DnsConfig;
   readonly isOff: () => boolean;
-  /** An answer had no room for so many machines. Another one is likely to have them. */
+  /** Reports how many machines did not fit into a response. Other responses are likely to include them. */
   readonly onLeftOut: (machines: number) => void;
 }
 
-/** How a query has arrived. */
+/** The transport and the addresses of an incoming query. */
 export interface Arrival {
   readonly transport: Transport;
   readonly client: string;
-  /** The address that was asked, if it is known. */
+  /** The local address to which the query was sent, if it is known. */
   readonly self: string | undefined;
 }
 
@@ -36,13 +38,16 @@ interface Existing {
 
 type Prepared = Existing | Exclude<SentMeaning, { kind: "exists" }>;
 
-/** What a query has waited for, if that was the main thread's answer. */
+/** The main thread's result for a name, which is passed back in when a waiting query is retried. */
 export type NameAnswer = Answered<Prepared>;
 
-/** Calls `again` when the query is worth another try. */
+/** Returned instead of a reply if the query has to wait. It calls `again` when the query should be retried. */
 type Wait = (again: (awaited?: NameAnswer) => void) => void;
 
-/** Clients ask for A and AAAA in pairs, and again over TCP after a truncated answer. Each such series has turns of its own. */
+/**
+ * Each of these types has its own rotation counter for each transport. Clients query A and AAAA in pairs, and retry
+ * over TCP after truncation, so a shared counter would keep skipping the same machines.
+ */
 const ROTATED_TYPES: readonly number[] = [TYPE.A, TYPE.AAAA, TYPE.SRV, TYPE.ANY];
 
 export class Responder {
@@ -89,16 +94,17 @@ export class Responder {
     return { kind: "exists", records: new Records(meaning.app, meaning.places, zone, this.#hosts), zone };
   }
 
-  /** For names that belong to no app, and for those whose `kind` the main thread has yet to tell. */
+  /** Handles names that belong to no app, and names that are not cached yet, for which `kind` is undefined. */
   #withoutRecords(query: Query, arrival: Arrival, kind: Prepared["kind"] | undefined): Reply | Wait {
     const name = decodeName(query.name);
     const own = this.#zone.labelsOf(query, name);
-    // A machine's own host name may end in `.node.consul`, and is then still the target of its SRV record.
+    // A machine's host name may end in `.node.consul`. It must still resolve, because it is an SRV record's target.
     const consul = this.#hosts.has(name.toLowerCase()) ? undefined : this.#consul.labelsOf(query, name);
     const [labels, zone] = own === undefined ? [consul, this.#consul] : [own, this.#zone];
     if (labels === undefined) return this.#answerForeign(query, arrival, name.toLowerCase());
     if (labels.length === 0) return zone.apex(query, arrival.self);
-    while (own && own.length > 1 && own[0]?.startsWith("_") === true) own.shift(); // The prefix `_http._tcp.` of SRV queries.
+    // Strip a prefix such as `_http._tcp.` from SRV queries.
+    while (own && own.length > 1 && own[0]?.startsWith("_") === true) own.shift();
     const address = addressIn(labels.join("."));
     if (address !== undefined) {
       const answers = this.#recordsOf(query, [address], zone);
@@ -127,13 +133,16 @@ export class Responder {
     } else {
       const addresses = records.addresses(query.type);
       if (addresses.count > 0) return this.#answers.addresses(addresses, slot);
-      // An empty answer would say that the machines never have an address.
+      // The host name lookups have failed. An empty response would wrongly claim that the machines have no address.
       if (records.isUnresolved) return { code: CODE.SERVFAIL };
     }
     return zone.negative(query, CODE.NOERROR);
   }
 
-  /** A proxy whose only resolver is this server asks it for the host names that it got as targets. No other name is looked up. */
+  /**
+   * Handles a name outside the server's domains. Only machines' host names are resolved, because a proxy that has no
+   * other resolver queries this server for the targets of its SRV records.
+   */
   #answerForeign(query: Query, { transport }: Arrival, name: string): Reply {
     const isAddress = query.type === TYPE.A || query.type === TYPE.AAAA;
     if (!isAddress || !this.#hosts.has(name)) return { code: CODE.REFUSED };

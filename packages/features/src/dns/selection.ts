@@ -1,7 +1,11 @@
-/** Chooses and orders the records of an answer. */
+/**
+ * The algorithms with which `answers.ts` picks and orders the records of a DNS response. `select` interleaves the
+ * regions, `stableOrder` gives each client a consistent order of machines, and `Rotation` varies the order from one
+ * response to the next to spread the load.
+ */
 import { hash32, type Rng } from "@patina/base";
 
-/** `byRegion` has the nearest region first. The regions take turns, so that a large one does not fill the answer. */
+/** Takes records from each region in turn, nearest first, so that one large region cannot fill the whole response. */
 export function select<T>(byRegion: readonly (readonly T[])[], recordsMax: number): readonly T[] {
   const [only] = byRegion;
   if (byRegion.length === 1 && only !== undefined && only.length <= recordsMax) return only;
@@ -16,8 +20,9 @@ export function select<T>(byRegion: readonly (readonly T[])[], recordsMax: numbe
 }
 
 /**
- * The same order for one client at every agent, and another one for the next client (rendezvous hashing). A proxy takes a
- * server down as soon as an answer lacks it, so its share must change only when machines do.
+ * Sorts items by rendezvous hashing, so that one client gets the same order from every agent while different clients
+ * get different orders. A proxy takes a server down as soon as a response omits it, so the proxy's subset of the
+ * machines must change only when the machines do.
  */
 export function stableOrder<T extends { readonly key: string }>(items: readonly T[], client: string): T[] {
   return items
@@ -27,15 +32,15 @@ export function stableOrder<T extends { readonly key: string }>(items: readonly 
 }
 
 /**
- * Clients often use the first record only, so the first place goes to each machine in turn: by chance alone, some of 40 machines
- * would often miss it in 200 answers. All other places are random.
+ * Orders records so that each machine comes first in turn, with the others in random order. Clients often use only the
+ * first record. With a purely random order, some of 40 machines would often never come first in 200 responses.
  */
 export class Rotation<T> {
   readonly #items: readonly T[];
-  /** Shuffled a little further by each answer, so that an answer costs no more for a large app. */
+  /** Each response shuffles only as many entries as it needs, so that its cost does not grow with the app's size. */
   readonly #pool: T[];
 
-  /** The items differ from each other. */
+  /** The items must be distinct. */
   constructor(items: readonly T[]) {
     this.#items = items;
     this.#pool = [...items];

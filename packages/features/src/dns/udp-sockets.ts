@@ -1,13 +1,15 @@
 /**
- * The UDP side of the DNS. A reply must come from the address that was asked (RFC 2181, 4.1), and a socket on a wildcard address lets the
- * kernel choose. So each address of the host has a socket of its own beside the wildcard's, which serves addresses that are new.
+ * Manages the DNS server's UDP sockets. A reply must come from the address to which the query was sent (RFC 2181, 4.1),
+ * but on a wildcard socket the kernel chooses the source address. When the server listens on a wildcard such as
+ * `0.0.0.0`, it therefore opens an extra socket for each of the host's addresses. The wildcard socket only serves new
+ * addresses that have no socket yet.
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { lookup } from "node:dns";
 import { networkInterfaces } from "node:os";
 
 export interface UdpSocket {
-  /** Where it listens; undefined for a wildcard address. */
+  /** The socket's local address, or undefined for the wildcard socket. */
   readonly address: string | undefined;
   send(reply: Buffer, port: number, to: string): void;
 }
@@ -15,9 +17,12 @@ export interface UdpSocket {
 export type OnQuery = (message: Buffer, from: RemoteInfo, socket: UdpSocket) => void;
 
 const WILDCARDS = ["0.0.0.0", "::"];
-/** An address that moves to this host is served correctly after this time. */
+/** How often the host's addresses are checked, and so how soon an address that moves here is served correctly. */
 const LOOK_EVERY_MS = 10_000;
-/** Queries wait in the kernel during a long step of the agent. The default holds about 250, and Linux allows up to `net.core.rmem_max`. */
+/**
+ * Queries queue in this kernel buffer while the agent is busy. The default size holds only about 250 queries. Linux
+ * caps the size at `net.core.rmem_max`.
+ */
 const RECEIVE_BUFFER_BYTES = 4 << 20;
 
 export class UdpSockets {
@@ -30,7 +35,7 @@ export class UdpSockets {
     this.#onQuery = onQuery;
   }
 
-  /** Throws as `bind` does. */
+  /** Starts listening. Throws the system's error if the address cannot be bound. */
   async bind(port: number, host: string): Promise<void> {
     const isWildcard = WILDCARDS.includes(host);
     await this.#open(port, host, isWildcard);
@@ -55,18 +60,18 @@ export class UdpSockets {
       this.#sockets.delete(address);
       socket.close();
     }
-    // An address may not be usable yet. The wildcard's socket serves it until the next look.
+    // A new address may not be usable yet. The wildcard socket serves it until the next check.
     for (const address of here)
       if (!this.#sockets.has(address)) await this.#open(port, address, true).catch(() => undefined);
   }
 
-  /** `isShared`: the port is used by the sockets of several addresses. */
+  /** Opens one socket. `isShared` is true if sockets for other addresses use the same port. */
   async #open(port: number, address: string, isShared: boolean): Promise<void> {
     let isBound = false;
     const socket = createSocket({
       type: address.includes(":") ? "udp6" : "udp4",
       reuseAddr: isShared,
-      // Replies go to addresses. Node would still look each one up, and send it in a later turn.
+      // Replies always go to IP addresses. Skip Node's lookup, which would defer each send to a later tick.
       lookup: (host, family, done) => (isBound ? done(null, host, 0) : lookup(host, family, done)),
     });
     await new Promise<void>((resolve, reject) => {
@@ -96,11 +101,13 @@ function enlargeBuffer(socket: Socket): void {
   try {
     socket.setRecvBufferSize(RECEIVE_BUFFER_BYTES);
   } catch {
-    // Linux gives as much as it allows. Other systems refuse, and keep their default.
+    // Linux caps the size silently. Other systems reject it, and keep their default.
   }
 }
 
-/** Link-local addresses need a zone, and no resolver asks there. */
+/**
+ * Lists the host's addresses under a wildcard, except link-local ones, which need a zone and which no resolver uses.
+ */
 function addressesHere(wildcard: string): string[] {
   const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
   return all.flatMap(({ address, family }) => {

@@ -1,22 +1,29 @@
 /**
- * Encodes shares as SRV records. Caddy counts records and ignores their weights, so a region gets records in proportion to its seats. HAProxy
- * reads the weights in steps of 256, and these correct the rounding.
+ * Expresses a traffic split as SRV records, in a way that different proxies all follow. Caddy counts records and
+ * ignores their weights, so each region gets a number of records in proportion to its capacity slots (`seats`). HAProxy
+ * does read the weights, in steps of 256, so the weights are set to correct the rounding of those numbers. `answers.ts`
+ * uses these functions to build SRV responses.
  */
 
 export interface Weighted {
-  /** The machine's own. */
+  /** The machine's configured weight, as opposed to the weight in its SRV record. */
   readonly weight: number;
 }
 
 const STEP = 256;
 const STEPS_MAX = 255;
 /**
- * The weight of the heaviest record, also where all are equal. HAProxy keeps a machine that has left the answer for a moment, at its last
- * weight: if the others then fell to a lower scale, it would get most of the traffic.
+ * The SRV weight of the heaviest record, even if all records are equal. HAProxy briefly keeps a machine that has
+ * disappeared from the response, at its last weight. If the remaining records switched to a smaller scale, that machine
+ * would get most of the traffic.
  */
 export const FULL_SRV_WEIGHT = STEP * STEPS_MAX;
 
-/** How many of `recordsMax` records each region gets: one for each seat if they fit, and at least one for each of its `weights`. */
+/**
+ * Divides `recordsMax` records between the regions: one per capacity slot if they all fit, and otherwise in proportion.
+ * `weights` gives each region's number of distinct machine weights, and it gets at least that many records if there is
+ * room.
+ */
 export function recordsBySeats(
   seats: readonly number[],
   recordsMax: number,
@@ -25,6 +32,7 @@ export function recordsBySeats(
   const least = sumOf(weights) <= recordsMax ? weights : [];
   const counts = seats.map((own, at) => (own > 0 && at < recordsMax ? (least[at] ?? 1) : 0));
   const total = Math.min(recordsMax, sumOf(seats.map((own, at) => Math.max(own, counts[at] ?? 0))));
+  // Give each remaining record to the most under-represented region (the Sainte-Laguë method).
   for (let given = sumOf(counts); given < total; given++) {
     const claims = seats.map((own, at) => ((counts[at] ?? 0) < own ? own / ((counts[at] ?? 0) + 0.5) : 0));
     const next = claims.indexOf(Math.max(...claims));
@@ -34,8 +42,9 @@ export function recordsBySeats(
 }
 
 /**
- * Takes `count` of a region's machines, each with its part of the region's traffic. The chosen ones of a weight stand in for all of that
- * weight, and each weight has one if there is room: so a canary keeps its share in an app that is too large for one answer.
+ * Picks `count` of a region's machines, and returns each with its fraction of the region's traffic. The picked machines
+ * of one weight represent all machines of that weight, and every weight is represented if there is room. A canary with
+ * a low weight therefore keeps its share even in an app that is too large for one response.
  */
 export function standIns<T extends Weighted>(ordered: readonly T[], count: number): [machine: T, part: number][] {
   const classes = new Map<number, { readonly first: T; sum: number }>();
@@ -45,7 +54,8 @@ export function standIns<T extends Weighted>(ordered: readonly T[], count: numbe
     classes.set(it.weight, known);
   }
   const hasRoom = classes.size <= count;
-  // Without room, the others are chosen by chance: the heaviest machines would otherwise get the traffic of every client.
+  // If not every weight fits, only the heaviest group is guaranteed a record, and the rest follow the client's
+  // pseudo-random order. Otherwise the heaviest machines would get every client's traffic.
   const firsts = [...classes.values()].sort((a, b) => b.sum - a.sum).slice(0, hasRoom ? undefined : 1);
   const chosen = [...new Set([...firsts.map(({ first }) => first), ...ordered.slice(0, count)])].slice(0, count);
   const loads = chosen.map(({ weight }) =>
@@ -55,7 +65,7 @@ export function standIns<T extends Weighted>(ordered: readonly T[], count: numbe
   return chosen.map((it, at) => [it, (loads[at] ?? 0) / total]);
 }
 
-/** Never 0, which clients take for "only if nothing else is left". */
+/** Scales traffic shares to SRV weights. A weight is never 0, which clients read as "only if nothing else is left". */
 export function srvWeights(shares: readonly number[]): number[] {
   const largest = Math.max(...shares);
   return shares.map((share) => STEP * Math.max(1, Math.round((STEPS_MAX * share) / largest)));

@@ -1,6 +1,12 @@
-/** Names, addresses and records in the form in which they are sent (RFC 1035, 3 and 4.1.4; SRV: RFC 2782). */
+/**
+ * Encodes names, addresses and records in the DNS wire format (RFC 1035, 3 and 4.1.4; SRV: RFC 2782). These are the
+ * building blocks from which the DNS server prepares its records and replies.
+ */
 
-/** One character for each byte. Short strings take far less memory than buffers, and are joined and compared faster. */
+/**
+ * Binary data as a string with one character per byte. Short strings take far less memory than buffers, and are faster
+ * to join and compare.
+ */
 export type Bytes = string;
 
 export const TYPE = { A: 1, NS: 2, SOA: 6, AAAA: 28, SRV: 33, OPT: 41, ANY: 255 } as const;
@@ -19,14 +25,14 @@ export function u32(value: number): Bytes {
   return u16(value >>> 16) + u16(value);
 }
 
-/** Stands for the name at this place of the message. */
+/** Returns a compression pointer, which stands for the name at this offset in the message. */
 export function pointerTo(offset: number): Bytes {
   return u16(POINTER | offset);
 }
 
 export const QUESTION_NAME = pointerTo(HEADER_BYTES);
 
-/** Undefined if the DNS cannot have this name. */
+/** Returns undefined if the name is not valid in DNS, because it is too long or has an empty or overlong label. */
 export function encodeName(name: string): Bytes | undefined {
   const labels = Buffer.from(name).toString("latin1").replace(/\.$/, "").split(".");
   if (labels.some(({ length }) => length === 0 || length > LABEL_BYTES_MAX)) return undefined;
@@ -34,7 +40,7 @@ export function encodeName(name: string): Bytes | undefined {
   return encoded.length > NAME_BYTES_MAX ? undefined : encoded;
 }
 
-/** `name` is well formed and has no pointer. The result has no final dot. */
+/** Decodes a well-formed name that contains no pointer. The result has no trailing dot. */
 export function decodeName(name: Bytes): string {
   const labels: Bytes[] = [];
   for (let at = 0; name.charCodeAt(at) > 0; at += 1 + name.charCodeAt(at))
@@ -42,9 +48,9 @@ export function decodeName(name: Bytes): string {
   return Buffer.from(labels.join("."), "latin1").toString();
 }
 
-/** `owner` is a name or a pointer. It is empty for a record whose owner is put before it later. */
+/** Encodes a record. `owner` is its name or a pointer, or is empty if the caller prepends the name later. */
 export function record(owner: Bytes, type: number, ttlSeconds: number, data: Bytes): Bytes {
-  // `join` makes one piece. With `+`, every reply would have to collect the parts again.
+  // `join` produces a flat string. `+` would keep the parts separate, and every reply would have to walk them again.
   return [owner, u16(type), u16(CLASS.IN), u32(ttlSeconds), u16(data.length), data].join("");
 }
 
@@ -52,7 +58,7 @@ export function addressType(address: Bytes): number {
   return address.length === IPV4_BYTES ? TYPE.A : TYPE.AAAA;
 }
 
-/** `ip` was accepted by `isIP`. */
+/** Encodes an IPv4 or IPv6 address, which must have passed `isIP`. */
 export function encodeAddress(ip: string): Bytes {
   if (!ip.includes(":")) return String.fromCharCode(...ip.split(".").map(Number));
   const [head = "", tail = ""] = ip.replace(/%.*$/, "").split("::");
@@ -60,7 +66,7 @@ export function encodeAddress(ip: string): Bytes {
   return before.padEnd(16 - after.length, "\0") + after;
 }
 
-/** Groups of hexadecimal digits, perhaps with an IPv4 address at the end. */
+/** Encodes colon-separated IPv6 groups, of which the last may be an IPv4 address. */
 function encodeGroups(groups: string): Bytes {
   const encode = (group: string): Bytes =>
     group.includes(".") ? encodeAddress(group) : u16(Number.parseInt(group, 16));

@@ -1,4 +1,8 @@
-/** The records that need no app: those of the domain itself, and the names of addresses. */
+/**
+ * Represents a domain for which the DNS server is authoritative, and builds the records that do not depend on any app.
+ * These are the domain's SOA and NS records, negative responses, and synthetic names of the form `ip-<hex>.<domain>`.
+ * The synthetic names are needed because the target of an SRV record must be a name rather than an IP address.
+ */
 import { must } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
 import type { Query } from "./query.js";
@@ -16,23 +20,28 @@ import {
 } from "./wire.js";
 
 export interface DnsConfig {
-  /** Lower case, without a final dot. */
+  /** The server's domain, in lower case and without a trailing dot. */
   readonly domain: string;
   /** How long resolvers may cache an answer. */
   readonly ttlSeconds: number;
-  /** The same below `consul`. By default they may not, as in Consul, whose users move tags such as `primary`. */
+  /** The TTL for names under `consul`. It defaults to 0 as in Consul, whose users move tags such as `primary`. */
   readonly consulTtlSeconds?: number | undefined;
-  /** Names that only Consul answers get SERVFAIL, so that resolvers ask their next server. That ends the search list of musl. */
+  /**
+   * Whether names that only Consul can resolve get SERVFAIL, so that resolvers try their next server. The drawback is
+   * that musl stops going through its search list after SERVFAIL.
+   */
   readonly defersToConsul?: boolean;
-  /** Which machines are endpoints. */
+  /** The rules that decide which machines are endpoints. */
   readonly rules: EndpointRules;
-  /** Addresses per answer. */
+  /** The most records in one response. */
   readonly recordsMax: number;
 }
 
-/** Serial number, and the times to refresh, retry and expire. No other server copies the zone, so they mean nothing. */
+/**
+ * The SOA's serial number and its refresh, retry and expiry times. They are arbitrary, as no server copies this zone.
+ */
 const SOA_NUMBERS = [1, 3600, 600, 86_400].map(u32).join("");
-/** A label, after its length. */
+/** The label `hostmaster`, preceded by its length byte. */
 const HOSTMASTER = "\x0ahostmaster";
 
 export class Zone {
@@ -53,12 +62,12 @@ export class Zone {
     return isInside ? labels.slice(0, count) : undefined;
   }
 
-  /** "No such name" or "no such record", for a name in the domain. */
+  /** Builds a "no such name" or "no such record" reply for a name in the domain. */
   negative(query: Query, code: Code): Reply {
     return { code, authority: this.#soa(query) };
   }
 
-  /** The domain's name server is this one, named by the address that was asked. */
+  /** Answers a query for the domain itself. The NS record names this server by `self`, the address that was queried. */
   apex(query: Query, self: string | undefined): Reply {
     const isAsked = (type: number): boolean => query.type === type || query.type === TYPE.ANY;
     const answers = isAsked(TYPE.SOA) ? [this.#soa(query)] : [];
@@ -69,12 +78,12 @@ export class Zone {
     return answers.length === 0 ? this.negative(query, CODE.NOERROR) : { code: CODE.NOERROR, answers };
   }
 
-  /** `ip-<hex>.<domain>`, the target of an SRV record. */
+  /** Returns the synthetic name `ip-<hex>.<domain>`, for use as the target of an SRV record. */
   nameOfAddress(address: Bytes): Bytes {
     return labelOf(address) + this.#domain;
   }
 
-  /** Its names point to the end of the question, so it fits into any datagram. */
+  /** Builds the SOA record. Its names are pointers to the domain in the question, so it fits into any datagram. */
   #soa({ name }: Query): Bytes {
     const { ttlSeconds } = this.config;
     const domain = pointerTo(HEADER_BYTES + name.length - this.#domain.length);
@@ -82,7 +91,7 @@ export class Zone {
   }
 }
 
-/** The address that a label of `nameOfAddress` stands for. */
+/** Decodes the address from an `ip-<hex>` label. Returns undefined for any other label. */
 export function addressIn(label: string): Bytes | undefined {
   const hex = /^ip-([0-9a-f]{8}|[0-9a-f]{32})$/i.exec(label)?.[1];
   return hex === undefined ? undefined : Buffer.from(hex, "hex").toString("latin1");

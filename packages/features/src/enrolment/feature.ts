@@ -1,4 +1,9 @@
-/** Signers give certificates to hosts that enrol, and those hosts renew them. Manual: ops/guide/operate/enrol.md. */
+/**
+ * The feature that lets new hosts join a region with a join token, which is called enrolment. An agent with a
+ * `[signer]` section is a signer: it issues certificates to hosts that enrol, and renews them. An agent with a
+ * `[renewal]` section is an enrolled host, and regularly asks a signer for its current certificate and keys. Manual:
+ * ops/guide/operate/enrol.md.
+ */
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -28,6 +33,7 @@ export const enrolment: Feature<AgentContext, typeof sections> = {
   sections,
   async start({ daemon, routes }, config) {
     const running = config.signer && (await (await import("./signer.js")).Signer.open(daemon, config.signer));
+    // Returns this agent's signer, or throws. For a renewal request, the error also lists the running signers.
     const signer = async (renewal?: Context): Promise<Signer> => {
       if (running !== undefined) return running;
       const signers = renewal && (await import("./signer.js")).signersFor(daemon, renewal);

@@ -1,4 +1,11 @@
-/** Decides whether a host may enrol or renew. Every refusal is an error that names its remedy. */
+/**
+ * The checks that decide whether a host may enrol in a region with a join token, or renew its certificate. `signer.ts`
+ * gathers the facts and calls these functions before it issues a certificate. Each check throws an error whose hint
+ * tells the operator what to do.
+ *
+ * A region has two kinds of CA: the operator's CA signs join tokens, and the signers' CA signs the certificates of
+ * enrolled hosts.
+ */
 import type { X509Certificate } from "node:crypto";
 import { AppError, type NodeId } from "@patina/base";
 import {
@@ -21,15 +28,18 @@ export interface Trust {
   readonly nowMs: number;
 }
 
-/** Somebody who has a name or an address. */
+/** A host that is already using a worker name or an address. */
 export interface Holder {
-  /** Undefined for a host of the operator's list, which keeps both while it is down. */
+  /** Undefined for a host in the operator's fleet list, which keeps its name and address even while it is down. */
   readonly node?: NodeId;
   readonly name: string | undefined;
   readonly address: string | undefined;
 }
 
-/** `from` is the address that the request came from. The token may have expired. Throws `join-token-refused`. */
+/**
+ * Checks a join token's CA, revocation and allowed networks, but not its expiry. `from` is the request's source
+ * address. Throws `join-token-refused`.
+ */
 export function checkToken(token: JoinToken, from: string, { region, authorities, isRevoked }: Trust): void {
   const refuse = (why: string): AppError =>
     new AppError("join-token-refused", `the join token ${token.id} ${why}`, {
@@ -45,8 +55,9 @@ export function checkToken(token: JoinToken, from: string, { region, authorities
 }
 
 /**
- * A certificate lets its host answer HTTPS for the address in it. So that address must be the caller's, or in a network that the
- * operator has named. `ips` are what the address stands for. Throws `address-refused`.
+ * Checks the address that a host wants in its certificate. A certificate lets its holder serve HTTPS for that address,
+ * so a host could otherwise impersonate another. The address must therefore be the caller's own, or lie in a network
+ * that the operator named in the token. `ips` are the IP addresses that it resolves to. Throws `address-refused`.
  */
 export function checkAddress(address: string, ips: readonly string[], from: string, networks: readonly string[]): void {
   if (mayHave(ips, from, networks)) return;
@@ -56,12 +67,12 @@ export function checkAddress(address: string, ips: readonly string[], from: stri
   });
 }
 
-/** Whether a caller may have an address that stands for `ips`. */
+/** Whether a caller at `from` may claim an address that resolves to `ips`. */
 export function mayHave(ips: readonly string[], from: string, networks: readonly string[]): boolean {
   return ips.some((ip) => ip === from || networks.some((network) => isInNetwork(ip, network)));
 }
 
-/** Throws `address-refused` or `name-taken`. */
+/** Checks that no other host is using the requested address or name. Throws `address-refused` or `name-taken`. */
 export function checkFree(
   { node, name, address }: Pick<Application, "node" | "name" | "address">,
   holders: readonly Holder[],
@@ -88,7 +99,10 @@ export function checkFree(
   });
 }
 
-/** The refusal of a host whose node runs at the address `elsewhere`. The host must not wait, or a restart of the original would let it in. */
+/**
+ * Builds the error for a host whose node id is already running at the address `elsewhere`. The host must not keep
+ * retrying after this error, or the copy would be admitted as soon as the original restarts.
+ */
 export function copiedDisk(node: NodeId, elsewhere: string): AppError {
   return new AppError("address-refused", `this host has a copied disk: its node ${node} runs at ${elsewhere}`, {
     hint: "If this host has only changed its address, stop its agent and join again. If it is a copy, stop its agent, delete its data directory, and join with a --name of its own. Make images before `patina join`.",
@@ -96,7 +110,10 @@ export function copiedDisk(node: NodeId, elsewhere: string): AppError {
   });
 }
 
-/** A member may be shutting down, or have crashed a moment ago, so the host may wait. The hosts of the fleet's list keep what they have. */
+/**
+ * Returns the error details that tell the enrolling host whether to retry. A member may be shutting down or may just
+ * have crashed, so its name and address can become free. Those of a host in the fleet list do not.
+ */
 function mayEnd({ node }: Holder): Record<string, string> {
   return node === undefined ? {} : { member: node };
 }
@@ -110,8 +127,9 @@ export function checkNotRevoked(node: NodeId, { region, isRevoked }: Trust): voi
 }
 
 /**
- * Returns the node of a host that may renew. A host with the operator's certificate may not: it would get the new keys of a
- * rotation that is meant to shut it out. The certificate may have expired: see `checkReturn`. Throws `credential-refused`.
+ * Checks that a certificate belongs to an enrolled worker of this region, and returns its node id. A certificate from
+ * the operator's CA is rejected, or its host could fetch the new keys of a rotation that was meant to lock it out. An
+ * expired certificate passes here, and must also pass `checkReturn`. Throws `credential-refused`.
  */
 export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
   const { region, authorities, nowMs } = trust;
@@ -136,16 +154,19 @@ export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
 export interface Returning {
   readonly node: NodeId;
   readonly isRemoved: boolean;
-  /** The address in its certificate, what that stands for, and where the request came from. */
+  /**
+   * The address in the host's certificate. `ips` is what it resolves to, and `from` is the request's source address.
+   */
   readonly address: string;
   readonly ips: readonly string[];
   readonly from: string;
 }
 
 /**
- * The disk of a host that went away long ago still has its key. So that key counts only at the host's own address, or from where a join
- * token could enrol that address, and only while nobody else has it. `tokenNetworks` has the networks of each join token. Throws
- * `credential-refused` or `address-refused`.
+ * Checks a host that returns with an expired certificate. The disk of a long-gone host still holds its key, and may
+ * have changed hands. The key is therefore accepted only from the host's own address, or from a network in which a join
+ * token could enrol that address, and only while no other host has the address. `tokenNetworks` lists the networks of
+ * each join token. Throws `credential-refused` or `address-refused`.
  */
 export function checkReturn(
   host: Returning,

@@ -1,6 +1,7 @@
 /**
- * Each signer leaves its URL in a replicated record, so hosts learn of it from their region and not only from other signers. A record is
- * a hint: a host checks the certificate at that URL.
+ * Lets enrolled hosts discover their region's signers, which are the workers that issue and renew certificates. Each
+ * signer publishes its URL in a replicated record, so a host finds a new signer even if all those that it knew are
+ * gone. The record is only a hint: the host still verifies the certificate at that URL.
  */
 import type { RowWrite } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
@@ -11,7 +12,7 @@ import { everySecondsAlone } from "@patina/system";
 const SIGNER = ACCESS_RECORDS.signer;
 const LOOK_EVERY_SECONDS = 2;
 
-/** The URLs of the signers that this agent takes for running. */
+/** Returns the URLs of the signers that this agent sees as alive and not revoked. */
 export function runningSigners(daemon: Daemon): string[] {
   const { store, access, config } = daemon;
   const running = new Set(daemon.members().flatMap(({ nodeId, state }) => (state === "alive" ? nodeId : [])));
@@ -20,8 +21,9 @@ export function runningSigners(daemon: Daemon): string[] {
   );
 }
 
-/** Keeps this signer's record, also after a restore, until the agent stops. */
+/** Writes this signer's record, and rewrites it if it disappears, for example in a restore. */
 export function announceSigner(daemon: Daemon): void {
+  // Do not announce a URL that readers of the record would reject.
   if (SIGNER.details.decode(SIGNER.details.encode({ url: daemon.apiUrl })) === undefined) return;
   const look = async (): Promise<void> => {
     const rows = daemon.hasSynced ? announcing(daemon) : [];
@@ -32,7 +34,10 @@ export function announceSigner(daemon: Daemon): void {
   daemon.onStop(everySecondsAlone(LOOK_EVERY_SECONDS, async () => look().catch(onError)));
 }
 
-/** The records of evicted signers go only when one writes its own, so that two signers never undo each other's writes for long. */
+/**
+ * Returns the writes that bring this signer's record up to date. Evicted signers' records are deleted only along with
+ * such an update, so that two signers cannot keep undoing each other's writes.
+ */
 function announcing({ store, nodeId, apiUrl }: Daemon): RowWrite[] {
   const records = recordsById(store, SIGNER);
   if (records.get(nodeId)?.url === apiUrl) return [];

@@ -1,4 +1,9 @@
-/** Keeps an enrolled host's certificate and keys up to date. It only writes the files, which the agent then loads like any others. */
+/**
+ * Keeps the certificate and keys of an enrolled host up to date. It regularly asks one of the region's signers (the
+ * workers that issue certificates) for the current ones, and backs off after failures. It only writes the files, which
+ * the agent then reloads as it would after any other change. If renewal is overdue, it reports the finding
+ * `failing-renewal`.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf, must, Rng } from "@patina/base";
 import { API } from "@patina/contract";
@@ -25,11 +30,11 @@ import { newSeed, systemNow } from "@patina/system";
 import { runningSigners } from "./region-signers.js";
 import { type Asking, isOver, isOverdue, pauseMs, spreadMs } from "./schedule.js";
 
-/** A timer for the whole pause would not notice a clock that jumps. */
+/** The loop polls the clock, because a single long timer would not notice the clock jumping. */
 const LOOK_EVERY_MS = 1000;
-/** Signers that one round tries. The next round draws others. */
+/** How many signers one round tries from a list. The next round makes a new random choice. */
 const SIGNERS_MAX = 3;
-/** Members that one round asks at once for signers, if none of those has answered. */
+/** If no known signer responds, this many members are asked in parallel which signers they know. */
 const MEMBERS_MAX = 10;
 
 export class Renewer {
@@ -39,7 +44,7 @@ export class Renewer {
   readonly #stopped = new AbortController();
   #failures = 0;
   #problem: string | undefined;
-  /** The running signers at the last look. */
+  /** The signers that were running at the last check. */
   #known: readonly string[] = [];
 
   constructor(daemon: Daemon, dir: string) {
@@ -47,7 +52,7 @@ export class Renewer {
     this.#dir = dir;
   }
 
-  /** The first round is at once: the host may have been down for weeks. */
+  /** Starts the first round immediately, because the host may have been down for weeks. */
   start(): void {
     this.#daemon.onStop(() => this.#stopped.abort());
     this.#daemon.watchFinding("failing-renewal", () => this.#fault());
@@ -83,11 +88,11 @@ export class Renewer {
       this.#known = runningSigners(this.#daemon);
       return this.#known.some((url) => !before.includes(url));
     } catch {
-      return false; // The next round meets the same error, and reports it.
+      return false; // The next round will hit the same error, and report it.
     }
   }
 
-  /** Returns what went wrong at each signer, or undefined once one has answered. */
+  /** Tries to renew. Returns undefined on success, and otherwise a description of each signer's failure. */
   async #round(): Promise<string | undefined> {
     const problems: string[] = [];
     const isRenewedAt = async (urls: Iterable<string>): Promise<boolean> => {
@@ -106,7 +111,10 @@ export class Renewer {
     return (await isRenewedAt(new Set(this.#rng.shuffle(others)))) ? undefined : problems.join("; ");
   }
 
-  /** A host with an expired certificate gets no gossip, so its own records may name only signers that are gone. */
+  /**
+   * Asks other members for signers if this host's certificate has expired. Such a host receives no gossip, so its own
+   * replica may list only signers that no longer exist.
+   */
   async #signersOfMembers(): Promise<string[]> {
     const { credentials } = await this.#files();
     if (systemNow().wallMs < credentials.expiresMs) return [];

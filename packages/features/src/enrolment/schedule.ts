@@ -1,18 +1,22 @@
-/** How long an enrolled host's certificate lasts, and when the host asks a signer. */
+/**
+ * The timing rules for the certificates of enrolled hosts. A signer (`signer.ts`) uses them to decide how long a
+ * certificate is valid, and when to replace it. An enrolled host (`renewer.ts`) uses them to decide how long to pause
+ * between its requests to a signer.
+ */
 import type { Validity } from "@patina/security";
 
 const DAY_MS = 86_400_000;
 const LIFE_MS = 30 * DAY_MS;
-/** So all signers may be down for twenty days. */
+/** Certificates are renewed at this age, so that hosts survive twenty days in which all signers are down. */
 const RENEW_AFTER_MS = 10 * DAY_MS;
-/** A renewal that is this late shows as a fault. */
+/** A renewal that is this late is reported in `patina status`. */
 const OVERDUE_MS = DAY_MS;
-/** Members whose clocks are behind accept a new certificate at once. */
+/** Certificates are backdated, so that members whose clocks are behind accept them at once. */
 const BACKDATED_MS = 300_000;
 
-/** Hosts ask far more often than they need certificates, so that they follow a rotation of the keys soon. */
+/** Hosts poll far more often than they need certificates, so that they pick up a key rotation quickly. */
 const PAUSE_MIN_MS = 30_000;
-/** The signers of a region together get about one request in this time. */
+/** The pause grows with the region, so that its signers together get about one request in this time. */
 const PAUSE_PER_MEMBER_MS = 500;
 const PAUSE_MAX_MS = 3_600_000;
 
@@ -29,23 +33,30 @@ export function isOverdue(validFromMs: number, nowMs: number): boolean {
 }
 
 export interface Asking {
-  /** Unix ms, because a host that was suspended has lost that time of its certificate too. */
+  /**
+   * When the pause began, in Unix ms. It uses the wall clock, because a certificate also ages while its host is
+   * suspended.
+   */
   readonly atMs: number;
   readonly pauseMs: number;
 }
 
-/** Each failure in a row doubles the pause. `chance`, from 0 to 1, spreads hosts that were started together. */
+/** Each consecutive failure doubles the pause. `chance` is a random number from 0 to 1 that spreads out the hosts. */
 export function pauseMs(members: number, failures: number, chance: number): number {
   const usualMs = Math.max(PAUSE_MIN_MS, members * PAUSE_PER_MEMBER_MS);
   return Math.min(PAUSE_MAX_MS, usualMs * 2 ** failures) * (0.5 + chance / 2);
 }
 
-/** The wait for a signer that has just appeared, so that a whole region does not ask it at once. */
+/**
+ * A random delay before contacting a signer that has just appeared, so that the whole region does not do so at once.
+ */
 export function spreadMs(members: number, chance: number): number {
   return Math.min(PAUSE_MAX_MS, members * PAUSE_PER_MEMBER_MS) * chance;
 }
 
-/** Also true if the clock was set back by more than the pause, which would otherwise last that much longer. */
+/**
+ * Whether the pause has elapsed. Also true if the clock was set back by more than the pause, which would prolong it.
+ */
 export function isOver({ atMs, pauseMs: lengthMs }: Asking, nowMs: number): boolean {
   return Math.abs(nowMs - atMs) >= lengthMs;
 }

@@ -1,4 +1,9 @@
-/** Answers hosts that enrol or renew. A signer keeps no records of hosts, so any of a region's signers can answer any request. */
+/**
+ * Implements a signer, which is a worker that issues certificates to the other hosts of its region. A new host enrols
+ * by sending an application with a join token, and gets a certificate, the region's keys and the fleet's settings. It
+ * later renews by presenting that certificate. The admission rules are in `judge.ts`. A signer keeps no lasting records
+ * of hosts, so any of a region's signers can serve any request.
+ */
 import { type KeyObject, X509Certificate } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { readFile } from "node:fs/promises";
@@ -44,14 +49,16 @@ import { nodeAt } from "./node-at.js";
 import { announceSigner, runningSigners } from "./region-signers.js";
 import { isDue, validityAt } from "./schedule.js";
 
-/** An application has about 1,200 bytes. A longer body is refused unread. */
+/** An application is about 1,200 bytes long. A body above this limit is rejected without being read. */
 const BODY_BYTES_MAX = 8192;
-/** A host that has enrolled keeps its name for this time, in which its agent starts and becomes a member. */
+/** How long a newly enrolled host's name and address stay reserved, so that its agent can start and become a member. */
 const STARTING_MS = 60_000;
-/** Beyond this many starting hosts, the earliest lose that protection. */
+/** The most reservations. Beyond this, the oldest are dropped. */
 const STARTING_MAX = 5000;
 
-/** Hosts make their configuration from it, so its other keys are passed on. */
+/**
+ * The schema of the fleet file. Unknown keys are preserved, because enrolling hosts build their configuration from it.
+ */
 const fleetFile = z.looseObject({
   checkpoint_key: z.string().optional(),
   machines: z.array(
@@ -81,7 +88,9 @@ interface Files {
 export class Signer {
   readonly #daemon: Daemon;
   readonly #paths: Paths;
-  /** By address, so that a host whose `join` has failed can try again with another key. */
+  /**
+   * Reservations of newly enrolled hosts. They are keyed by address, so that a failed `join` can retry with a new key.
+   */
   readonly #starting = new LRUCache<string, Holder>({ max: STARTING_MAX, ttl: STARTING_MS });
 
   private constructor(daemon: Daemon, paths: Paths) {
@@ -110,7 +119,7 @@ export class Signer {
     refuseExpired({ ...token, expiresMs: this.#daemon.access.joinTokens.endOf(token) }, trust.nowMs);
     checkNotRevoked(node, trust);
     const ips = await ipsOf(address);
-    // A copy also has its original's --address, so its refusal comes first.
+    // Check for a copied disk first. A copy also has the original's --address, which would give a less helpful error.
     await this.#checkNoCopy(node, mayHave(ips, from, token.networks) ? [from, ...ips] : [from]);
     checkAddress(address, ips, from, token.networks);
     const { authority, fleet, keys } = await this.#read();
@@ -122,7 +131,10 @@ export class Signer {
     return { ...keys, certificate, fleet };
   }
 
-  /** The connection's certificate counts, whatever `api.access` is, since only it proves that the caller has the key. */
+  /**
+   * Returns the current keys, with a new certificate if one is due. The caller is identified by its TLS certificate
+   * regardless of `api.access`, because only that proves that it has the private key.
+   */
   async renew(c: Context): Promise<Issued> {
     const leaf = secureSocketOf(c).getPeerX509Certificate();
     if (leaf === undefined)
@@ -139,14 +151,17 @@ export class Signer {
     return { ...keys, certificate };
   }
 
-  /** Throws `not-ready` while this agent may not know of revocations and members. */
+  /** Throws `not-ready` until this agent has caught up, because it might otherwise miss revocations and members. */
   #trust(): Trust {
     if (!this.#daemon.hasSynced)
       throw new AppError("not-ready", "this signer has not caught up with its region", { hint: "Try again." });
     return trustOf(this.#daemon);
   }
 
-  /** Lists a token that was made while no signer answered, also an expired one, since only a listed one can be extended. The host does not wait. */
+  /**
+   * Adds a token to the region's list in the background, in case it was created while no signer was reachable. Expired
+   * tokens are added too, because an operator can extend only a listed token.
+   */
   #record({ id, expiresMs, networks, authorityKey }: JoinToken): void {
     const { access, log } = this.#daemon;
     access.joinTokens
@@ -155,8 +170,9 @@ export class Signer {
   }
 
   /**
-   * Membership alone cannot tell a copy: the agent of a host that has a new address still announces the old one. So the node has to
-   * answer there. `own` are the addresses of the applicant.
+   * Rejects an applicant whose node is already running elsewhere, which means that its disk is a copy. The member list
+   * alone cannot show that, because the agent of a host that has changed address still announces the old one. So the
+   * node must actually respond at the announced address. `own` lists the applicant's addresses.
    */
   async #checkNoCopy(node: NodeId, own: readonly string[]): Promise<void> {
     const member = this.#daemon.members().find(({ nodeId }) => nodeId === node);
@@ -175,14 +191,14 @@ export class Signer {
     checkReturn({ node, isRemoved, address, ips, from }, networks, this.#holders(fleet));
   }
 
-  /** Without a pause between the check and the note, so that of two hosts with one name only one passes. */
+  /** Checks and reserves synchronously, so that only one of two simultaneous applicants for a name succeeds. */
   #reserve(application: Application, fleet: Fleet): void {
     const { node, name, address } = application;
     checkFree(application, this.#holders(fleet, address));
     this.#starting.set(address, { node, name, address });
   }
 
-  /** `retried` is an address whose starting host does not count. */
+  /** Lists all hosts that are using a name or an address. A reservation for the address `retried` is ignored. */
   #holders({ machines }: Fleet, retried?: string): Holder[] {
     const { store, agent, config } = this.#daemon;
     const workers = store.workers.all();
@@ -200,7 +216,10 @@ export class Signer {
     ];
   }
 
-  /** In the reverse of the order in which `join` writes them, so that a new keyring never comes with old authorities. */
+  /**
+   * Reads the signer's files in the reverse of the order in which `join` writes them. During a rotation, a host
+   * therefore never gets a new keyring together with old CAs.
+   */
   async #read(): Promise<Files> {
     const { gossip, api, cluster } = this.#daemon.config;
     const hint = "Join this host with the file of `patina fleet add --signer`.";
@@ -225,12 +244,15 @@ export class Signer {
   }
 }
 
-/** What an agent that is no signer tells an enrolled host, whose certificate may have expired. Undefined for any other caller. */
+/**
+ * Lists the running signers for an enrolled host that has sent its renewal to an agent that is not a signer. The host's
+ * certificate may have expired. Returns undefined for any other caller.
+ */
 export function signersFor(daemon: Daemon, c: Context): string[] | undefined {
   try {
     checkRenewal(must(secureSocketOf(c).getPeerX509Certificate(), "a certificate"), trustOf(daemon));
   } catch {
-    return undefined; // The caller learns only that this agent is no signer.
+    return undefined; // The caller learns only that this agent is not a signer.
   }
   return runningSigners(daemon);
 }
@@ -262,14 +284,14 @@ async function certify(
   return certifyKey(authority, { role: "regional", node, hosts, publicKey }, validity, newNodeId());
 }
 
-/** Answers have the key for datagrams, so they never travel in plaintext. */
+/** Requires TLS, because a signer's responses contain the secret key for gossip datagrams. */
 function secureSocketOf(c: Context): TLSSocket {
   const { socket } = (c.env as { readonly incoming: IncomingMessage }).incoming;
   if (socket instanceof TLSSocket) return socket;
   throw new AppError("bad-request", "a signer answers over HTTPS only", { hint: "Use its https:// URL." });
 }
 
-/** None for a name that cannot be looked up. The system's resolver limits the time. */
+/** Resolves a host, and returns an empty list on failure. The system's resolver supplies the timeout. */
 async function ipsOf(host: string): Promise<string[]> {
   const found = await lookup(host, { all: true }).catch(() => []);
   return found.flatMap(({ address }) => canonicalHost(address) ?? []);

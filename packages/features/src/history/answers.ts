@@ -1,10 +1,14 @@
-/** Answers questions about an app's past from one agent's journal. */
+/**
+ * Builds the responses of a worker's history routes: an app's changes within a time range, and its machines at a past
+ * moment. Both come from the journal, the agent's local record of machine changes (`journal.ts`). Each response also
+ * states its coverage: when the journal begins, and the gaps in which the agent was not recording.
+ */
 import { changeBetween, type History, type HistoryCoverage, type PastMachines } from "@patina/endpoints";
 import { Slices } from "@patina/system";
 import type { HistoryRange } from "./routes.js";
 import type { HistoryJournal } from "./journal.js";
 
-/** An answer with more machines is cut off, and says so. */
+/** A response with more machines is truncated, and has `more` set. */
 const MACHINES_MAX = 10_000;
 const UNDONE_PER_STEP = 2000;
 
@@ -28,7 +32,7 @@ export function changesIn(
   };
 }
 
-/** Takes the present machines, and undoes every later change. */
+/** Reconstructs an app's machines at `atMs`, by starting from the current ones and undoing every later change. */
 export async function machinesAt(
   journal: HistoryJournal,
   region: string,

@@ -1,6 +1,7 @@
 /**
- * Finds the apps of this region that have recently lost their last endpoint. It reads each change of the journal once, either when
- * somebody asks or in the background after many changes, so no write waits for it.
+ * Finds this region's "emptied" apps, which are those that have recently lost their last endpoint, so that `patina
+ * status` can report them. It works from the journal, the agent's local history of machine changes. Each change is read
+ * once, either on request or in the background after many changes, so writes never wait for this.
  */
 import { appNameProblem } from "@patina/base";
 import { type Answer, type Api, EMPTIED_APPS_MAX } from "@patina/contract";
@@ -18,13 +19,14 @@ import type { AppChange, HistoryJournal } from "./journal.js";
 
 export interface EmptiedOptions {
   readonly startedState: string | undefined;
+  /** Whether any client is subscribed to the app. */
   readonly isInDemand: (app: string) => boolean;
 }
 
 const LIMITS = { changesPerQuestion: 100_000, changesPerStep: 200, apps: EMPTIED_APPS_MAX };
-/** A question can read this many changes without a noticeable delay. */
+/** A request can read this many changes without a noticeable delay. */
 const UNREAD_CHANGES_MAX = 1000;
-/** After a shorter gap, an agent still learns the true time of every deletion that it has missed. */
+/** A shorter gap in the journal is harmless, because the agent still learns the true time of each missed deletion. */
 const HARMLESS_GAP_MS = 180_000;
 
 interface Loss {
@@ -38,11 +40,12 @@ export class EmptiedAppFinder {
   readonly #journal: HistoryJournal;
   readonly #options: EmptiedOptions;
   readonly #limits: typeof LIMITS;
-  /** Apps that have lost an endpoint and gained none since, in the order in which that was read. */
+  /** Apps that have lost an endpoint and gained none since, in the order in which the losses were read. */
   readonly #losses = new Map<string, Loss>();
   #readUpTo = 0;
+  /** The change with the number `#readUpTo`, as JSON. It shows whether the journal has since reused that number. */
   #lastRead: string | undefined;
-  /** Because of a limit, losses up to this time may be missing. */
+  /** Losses up to this time may be missing, because a limit was reached. */
   #incompleteUntilMs = -Infinity;
   #reading: Promise<void> | undefined;
 
@@ -79,7 +82,8 @@ export class EmptiedAppFinder {
     const { changesPerQuestion, changesPerStep } = this.#limits;
     const slices = new Slices();
     const { first, last } = this.#journal.sequence;
-    // The journal uses its numbers again after it has dropped unsaved changes, or has pruned all of them.
+    // Start again if the journal has reused its numbers, as it does after dropping unsaved changes or pruning all
+    // changes.
     if (this.#changeAt(this.#readUpTo) !== this.#lastRead) {
       this.#losses.clear();
       this.#readUpTo = 0;
@@ -94,6 +98,7 @@ export class EmptiedAppFinder {
       [this.#readUpTo, this.#lastRead] = [to, this.#changeAt(to)];
       await slices.next();
     }
+    // For each new loss, check whether the app has any endpoint left.
     let rowsRead = 0;
     for (const [app, loss] of this.#losses) {
       if (loss.atMs < sinceMs) this.#losses.delete(app);
@@ -114,7 +119,7 @@ export class EmptiedAppFinder {
     return JSON.stringify(this.#journal.changesOfAll(0, number, number));
   }
 
-  /** The skipped changes may have emptied further apps, and may have given endpoints back to the known ones. */
+  /** Records that changes were skipped. They may have emptied further apps, or given known ones an endpoint again. */
   #skipTo(start: number, sinceMs: number): void {
     const [oldest] = this.#journal.changesOfAll(sinceMs, start - 1, start - 1);
     this.#incompleteUntilMs = Math.max(this.#incompleteUntilMs, oldest?.at ?? -Infinity);
@@ -136,7 +141,9 @@ export class EmptiedAppFinder {
     if (this.#losses.size > this.#limits.apps) this.#dropOldest();
   }
 
-  /** Drops a tenth at once, because each walk from the start of a map also passes its deleted entries. */
+  /**
+   * Drops the oldest tenth at once, because iterating from the start of a `Map` also has to pass its deleted entries.
+   */
   #dropOldest(): void {
     for (const [app, { atMs }] of this.#losses) {
       if (this.#losses.size <= this.#limits.apps * 0.9) return;

@@ -1,4 +1,8 @@
-/** Serves the list of this region's apps that have just lost their last endpoint, and says when that list may be incomplete. */
+/**
+ * Adds the API route that lists this region's "emptied" apps, which are those that have just lost their last endpoint.
+ * `patina status` and the dashboard show them. The list is derived from the agent's history of machine changes (see
+ * `emptied-apps.ts`), and the response says why it may be incomplete, for example because the history is behind.
+ */
 import { serve } from "@patina/api";
 import { witnessedMsOf } from "@patina/base";
 import { API } from "@patina/contract";

@@ -1,4 +1,8 @@
-/** Records what ran where: each worker keeps a journal, and routers merge those of all regions. Manual: ops/guide/use/history.md. */
+/**
+ * The history feature, which records which machines ran where and when. Each worker writes the changes in its region to
+ * a local journal, `history.db`, and serves the history and timeline routes from it. A router keeps no journal, and
+ * serves the same routes by merging the responses of all regions. Manual: ops/guide/use/history.md.
+ */
 import type { Feature } from "@patina/daemon";
 import { systemNow } from "@patina/system";
 import { z } from "zod";

@@ -1,4 +1,8 @@
-/** Merges an app's history from all regions, because the index does not know where an app used to run. */
+/**
+ * Serves an app's history on a router, by querying every region and merging the responses. All regions have to be
+ * asked, because the global index knows only where an app runs now, not where it used to run. Regions that do not
+ * respond are listed in `missing`.
+ */
 import type { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
@@ -7,7 +11,7 @@ import type { RegionRequests } from "../context.js";
 import type { HistoryPort } from "./routes.js";
 
 export function fleetHistory(agents: RegionRequests, regions: () => readonly string[]): HistoryPort {
-  /** An agent that was down has a gap, which another agent of its region may not have. */
+  /** Sends a request to every region. If an agent's history has a gap because it was down, another agent is tried. */
   async function gather<T extends HistoryEnd>(
     request: (client: PatinaClient) => Promise<T>,
   ): Promise<{ parts: T[]; end: HistoryEnd }> {

@@ -1,14 +1,23 @@
 /**
- * The file `history.db`: the last seen state of every machine, and each change of it. The file belongs to one agent and is not replicated,
- * since every agent sees every change anyway.
+ * The journal, a SQLite file called `history.db` that holds the last seen state of every machine and each change to it.
+ * `recorder.ts` writes it, and the history routes read it. The file belongs to one agent and is not replicated, because
+ * every agent sees every change anyway.
  *
- * Writes gather in one transaction until `save`, so that a page which many changes touch is written once. No commit waits for the disk:
- * another thread writes the log back and starts it over, with the syncs that keep a power cut from damaging the file.
+ * Writes accumulate in one transaction until `save`, so that a page touched by many changes is written only once.
+ * Commits never wait for the disk. Instead, another thread checkpoints and restarts the write-ahead log, with the syncs
+ * that keep a power cut from damaging the file.
  */
 import type { MachineState } from "@patina/endpoints";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { bootId } from "@patina/system";
 
+/**
+ * The journal's tables:
+ * - `present` has each machine's current state, and `changes` has its transitions.
+ * - `runs` has the periods in which the agent was recording. The times between them are gaps.
+ * - `complete` has the time at which the history begins.
+ * - `level` has the fingerprint of the replica's rows at the last save, which can spare a restart a full scan.
+ */
 const SCHEMA = `
   CREATE TABLE IF NOT EXISTS present (tbl TEXT, key BLOB, app TEXT, id TEXT, at INTEGER, value TEXT, PRIMARY KEY (tbl, key)) WITHOUT ROWID;
   CREATE INDEX IF NOT EXISTS present_by_app ON present (app);
@@ -18,15 +27,20 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS complete (since INTEGER);
   CREATE TABLE IF NOT EXISTS level (run INTEGER, fingerprint TEXT);`;
 
-/** Earlier releases write to the journal without keeping its level, so a level counts only if the latest run has saved it. */
+/**
+ * Earlier releases write to the journal without updating the fingerprint, so it is valid only if the latest run saved
+ * it.
+ */
 const LEVEL = "SELECT fingerprint FROM level WHERE run = (SELECT max(rowid) FROM runs)";
 
-/** Holds the pages that a second of a bulk load changes. A smaller cache writes and reads a page again for each row. */
+/**
+ * Large enough for the pages that a bulk load changes in a second. A smaller cache would reload a page for each row.
+ */
 const CACHE_KIB = 16 << 10;
-/** Changes deleted in one step. */
+/** The most changes that one call of `prune` deletes. */
 const PRUNED_MAX = 2000;
 const RUNS_MAX = 100;
-/** From this length on, the log should start over. */
+/** The write-ahead log should be restarted once it has this many pages. */
 const LOG_PAGES_MAX = 1000;
 
 export interface RowName {
@@ -34,6 +48,7 @@ export interface RowName {
   readonly key: Uint8Array;
 }
 
+/** The state of one machine's row, as read from the replica. */
 export interface Sighting extends RowName {
   readonly id: string;
   readonly atMs: number;
@@ -58,15 +73,21 @@ export class HistoryJournal {
   readonly #db: Database;
   readonly #boot: string;
   readonly #statements = new Map<string, PreparedStatement>();
-  /** The fingerprint of the rows that the journal had when it was opened. No rows have this one if it may have lacked some. */
+  /**
+   * The fingerprint of the replica's rows that the journal contained when it was opened. If the journal may have been
+   * incomplete, this matches no real fingerprint.
+   */
   readonly level: string | undefined;
 
-  /** A level counts only until the host starts again. Earlier releases never sync the file, so a power cut may keep the level and lose rows. */
+  /**
+   * A saved fingerprint is trusted only until the host reboots. Earlier releases never sync the file, so a power cut
+   * could lose rows but keep the fingerprint.
+   */
   constructor(path: string, nowMs: number, boot = bootId() ?? "") {
     this.#boot = boot;
     this.#db = new Database(path);
     try {
-      // The first commit to a new log would sync its header, which protects nothing yet.
+      // Turn syncing off for the setup. The first commit would sync the new log's header, which protects nothing yet.
       this.#db.exec(
         `PRAGMA synchronous = OFF; PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 0; PRAGMA cache_size = -${CACHE_KIB}; ${SCHEMA}`,
       );
@@ -81,18 +102,18 @@ export class HistoryJournal {
     }
   }
 
-  /** Drops what is not saved. */
+  /** Closes the file, and discards unsaved changes. */
   close(): void {
     this.#db.close();
   }
 
-  /** Drops what is not saved, and makes the time since the last save a gap. */
+  /** Starts a new recording period. Unsaved changes are discarded, and the time since the last save becomes a gap. */
   beginRun(nowMs: number): void {
     if (this.#db.inTransaction) this.#sql("ROLLBACK").run();
     this.#sql("INSERT INTO runs VALUES (?, ?)").run(nowMs, nowMs);
   }
 
-  /** Ask only while nothing is unsaved. */
+  /** Whether the write-ahead log should be restarted. Read this only while there are no unsaved changes. */
   get hasLongLog(): boolean {
     const [state] = this.#db.pragma("wal_checkpoint(NOOP)") as { log: number }[];
     return state !== undefined && state.log >= LOG_PAGES_MAX;
@@ -102,7 +123,7 @@ export class HistoryJournal {
     return this.#sql("SELECT since FROM complete").pluck().get() as number;
   }
 
-  /** The times between two runs of the agent. */
+  /** Returns the periods in which the agent was not recording. */
   gaps(): { from: number; to: number }[] {
     const sql = `SELECT * FROM (SELECT lag(ended) OVER (ORDER BY rowid) AS "from", began AS "to" FROM runs) WHERE "from" NOT NULL`;
     return this.#sql(sql).all() as { from: number; to: number }[];
@@ -117,7 +138,9 @@ export class HistoryJournal {
     for (const sighting of sightings) this.#recordOne(sighting, sinceMs);
   }
 
-  /** Commits, and notes that the agent still runs. `level` is the fingerprint of the store's rows, if the journal has all of them. */
+  /**
+   * Commits, and extends the current run to now. Pass the replica's fingerprint only if the journal has all its rows.
+   */
   save(nowMs: number, level: string | undefined): void {
     this.#begin();
     this.#sql("UPDATE runs SET ended = ? WHERE rowid = (SELECT max(rowid) FROM runs)").run(nowMs);
@@ -126,7 +149,7 @@ export class HistoryJournal {
     this.#sql("COMMIT").run();
   }
 
-  /** Deletes some of the changes that are too old or too many. Returns true if more of them are left. */
+  /** Deletes one batch of the changes that exceed the age or count limit. Returns true if more may be left. */
   prune(nowMs: number, keepMs: number, changesMax: number): boolean {
     this.#begin();
     const oldest = `seq < (SELECT min(seq) FROM changes) + ${PRUNED_MAX}`;
@@ -144,7 +167,7 @@ export class HistoryJournal {
     return times.length === PRUNED_MAX;
   }
 
-  /** An app's changes from `sinceMs` on that come before `end`, the newest first. */
+  /** Returns an app's changes from `sinceMs` up to but excluding `end`, newest first. */
   changes(app: string, sinceMs: number, end: Pick<Entry, "at" | "seq">, limit: number): Entry[] {
     const sql =
       "SELECT seq, at, tbl, id, before, after FROM changes WHERE app = ? AND at >= ? AND (at, seq) < (?, ?) ORDER BY at DESC, seq DESC LIMIT ?";
@@ -159,14 +182,14 @@ export class HistoryJournal {
     return rows.map(([seq, at, table, id, from, to]) => ({ seq, at, table, id, from: stateIn(from), to: stateIn(to) }));
   }
 
-  /** The numbers of the oldest and the newest change. */
+  /** The sequence numbers of the oldest and the newest change. */
   get sequence(): { first: number; last: number } {
     const sql =
       "SELECT coalesce((SELECT min(seq) FROM changes), 1) AS first, coalesce((SELECT max(seq) FROM changes), 0) AS last";
     return this.#sql(sql).get() as { first: number; last: number };
   }
 
-  /** Those of the changes `first` to `last` that were made from `sinceMs` on, the last one first. */
+  /** Returns all apps' changes numbered `first` to `last` that were made at `sinceMs` or later, in descending order. */
   changesOfAll(sinceMs: number, first: number, last: number, withNewRows = true): AppChange[] {
     const where = `seq BETWEEN ? AND ? AND at >= ?${withNewRows ? "" : " AND before NOT NULL"}`;
     const sql = `SELECT app, at, before, after FROM changes WHERE ${where} ORDER BY seq DESC`;
@@ -183,7 +206,7 @@ export class HistoryJournal {
     return rows.map(([table, id, value]) => ({ table, id, to: stateIn(value) }));
   }
 
-  /** Finish or leave the loop before the journal is used again. */
+  /** Iterates over an app's current machines. Finish or abandon the iteration before using the journal again. */
   *machinesOf(app: string): Iterable<MachineState | null> {
     for (const value of this.#sql("SELECT value FROM present WHERE app = ?").pluck().iterate(app))
       yield stateIn(value as string);
@@ -193,7 +216,7 @@ export class HistoryJournal {
     return this.#sql("SELECT count(*) FROM present").pluck().get() as number;
   }
 
-  /** The known rows, in pages. */
+  /** Returns the next page of keys of the rows that the journal knows. */
   rowsAfter(after: RowName | undefined, limit: number): RowName[] {
     const sql = `SELECT tbl AS "table", key FROM present WHERE (tbl, key) > (?, ?) ORDER BY tbl, key LIMIT ?`;
     return this.#sql(sql).all(after?.table ?? "", after?.key ?? "", limit) as RowName[];
@@ -205,12 +228,13 @@ export class HistoryJournal {
     const value = row && JSON.stringify([row.state, row.worker, row.address]);
     if (before?.app === row?.app && before?.value === value) return;
     this.#begin();
-    const at = Math.max(atMs, before?.at ?? 0); // A new owner's write wins even if its clock is behind.
+    // Keep a row's times in order, because a new owner's write wins even if its clock is behind.
+    const at = Math.max(atMs, before?.at ?? 0);
     const add = this.#sql("INSERT INTO changes VALUES (NULL, ?, ?, ?, ?, ?, ?)");
     if (before !== undefined && before.app !== row?.app) add.run(at, before.app, table, id, before.value, null);
     if (row === undefined) return void this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
     if (at >= sinceMs) add.run(at, row.app, table, id, before?.app === row.app ? before.value : null, value);
-    // An update leaves the index alone.
+    // Prefer UPDATE, which unlike REPLACE does not have to touch the index by app.
     if (before?.app === row.app)
       this.#sql("UPDATE present SET at = ?, value = ? WHERE tbl = ? AND key = ?").run(at, value, table, key);
     else this.#sql("REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);

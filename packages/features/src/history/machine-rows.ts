@@ -1,9 +1,14 @@
-/** Reads from the store what the journal keeps of machines, and nothing else of their rows. */
+/**
+ * Reads machine rows from the agent's replica for the history recorder (`recorder.ts`). It selects only what the
+ * history keeps: each machine's app, state, worker, address and timestamp. Users define their own tables, so the
+ * queries are generated from the current schema.
+ */
 import { hlcToMs, type SqlValue, valueToJson } from "@patina/base";
 import { WORKER_COLUMN } from "@patina/endpoints";
 import { encodeKey, quoteName, rowsTable, type SqliteStore } from "@patina/database";
 import type { Sighting } from "./journal.js";
 
+/** The SQL for one table: its first page, the page after a key, and one row by key. */
 interface Queries {
   readonly keyLength: number;
   readonly first: string;
@@ -11,11 +16,11 @@ interface Queries {
   readonly one: string;
 }
 
-/** Holds for one schema. */
+/** An instance is valid for one schema, and must be replaced when the schema changes. */
 export class MachineRows {
   readonly #store: SqliteStore;
   readonly #tables: ReadonlyMap<string, Queries>;
-  /** Changes if a schema or the configuration gives the same rows another meaning. */
+  /** Identifies the columns that are read. It changes if a new schema or configuration reinterprets the same rows. */
   readonly shape: string;
 
   constructor(store: SqliteStore, addressColumn: string) {
@@ -28,7 +33,9 @@ export class MachineRows {
     return [...this.#tables.keys()];
   }
 
-  /** Equal only for equal rows: the store's digests cover the values and the stamp of each. */
+  /**
+   * Returns a text that changes whenever any machine row does, since the digests cover each row's values and timestamp.
+   */
   fingerprint(): string {
     const digests = this.#store.tableDigests();
     return JSON.stringify([this.shape, this.tables.map((table) => digests[table])]);
@@ -40,7 +47,7 @@ export class MachineRows {
     return this.tables.reduce((sum, table) => sum + countOf(table), 0);
   }
 
-  /** The next rows in the order of keys. `last` is undefined after the table's end. */
+  /** Reads the next page in key order. `last` is the key to continue from, or undefined at the end of the table. */
   page(
     table: string,
     after: readonly SqlValue[],
@@ -55,7 +62,7 @@ export class MachineRows {
     };
   }
 
-  /** `nowMs` stands in for the time of a deletion that the store has forgotten. */
+  /** Reads one row, which may be deleted. If the database no longer knows the deletion's time, `nowMs` is used. */
   look(table: string, key: readonly SqlValue[], nowMs: number): Sighting {
     const queries = this.#tables.get(table);
     if (queries?.keyLength !== key.length) return goneAt(table, key, nowMs);
@@ -66,7 +73,7 @@ export class MachineRows {
   }
 }
 
-/** The stamp, the app, the state, the worker and the address. In a page, the key follows. */
+/** The number of selected columns: timestamp, app, state, worker and address. In a page, the key's columns follow. */
 const CELLS = 5;
 
 function queriesOf(store: SqliteStore, table: string, addressColumn: string): Queries {

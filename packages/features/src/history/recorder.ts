@@ -1,6 +1,10 @@
 /**
- * Writes changed machines to the journal, shortly after their transaction and in small steps. A failing journal never stops the agent.
- * A start compares the journal with all rows only if their fingerprint is not the one that the journal has saved.
+ * Records machine changes in the journal, the agent's local history file (`journal.ts`). Changed rows are queued and
+ * written shortly after their transaction, in small steps that do not hold up the agent. If the journal fails, the
+ * recorder retries or replaces the file, and the agent keeps running.
+ *
+ * To pick up changes that it missed, the recorder scans all rows and compares them with the journal. At startup, it
+ * skips this scan if the rows still have the fingerprint that the journal last saved.
  */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -18,23 +22,23 @@ export interface RecorderOptions {
   readonly addressColumn: string;
 }
 
-/** Runs a question against the journal. Throws `not-ready` while the journal may lack changes. */
+/** Runs a read against the journal. Throws `not-ready` while the journal may be missing changes. */
 export type AskJournal = <T>(question: (journal: HistoryJournal) => T | Promise<T>) => Promise<T>;
 
 type Row = Pick<ChangedRow, "table" | "key">;
 
-/** A state that lasts for less may be missed. */
+/** How long changes are collected before they are recorded. A state that lasts less than this may be missed. */
 const GATHER_MS = 50;
-/** A killed agent loses the changes since it saved, and names that time as a gap. */
+/** If the agent is killed, the changes since the last save are lost, and that period is reported as a gap. */
 const SAVE_EVERY_MS = { changed: 1000, unchanged: 5000 };
 const RETRY_AFTER_MS = 30_000;
 /** About a millisecond of work. */
 const ROWS_PER_STEP = 50;
-/** A question and a stop first record so many waiting rows. */
+/** How many queued rows are recorded in one go before a read or a shutdown. */
 const ROWS_AT_ONCE = 500;
-/** With more waiting rows, the recorder notes a gap and compares all rows instead. */
+/** If more rows are queued, the recorder discards the queue, records a gap and scans all rows instead. */
 const QUEUED_MAX = 100_000;
-/** How long a question waits for the log to start over, if changes are waiting too. */
+/** How long a read waits for a restart of the write-ahead log that is holding up queued changes. */
 const LOG_WAIT_MS = 2000;
 /** How long `patina status` reports a replaced file. */
 const DAMAGE_SHOWN_MS = 3_600_000;
@@ -45,7 +49,7 @@ export class Recorder {
   readonly #path: string;
   #journal: HistoryJournal | undefined;
   #queue: Row[] = [];
-  /** Goes through all rows, for changes that the journal has missed. */
+  /** The scan in progress, which goes through all rows to find changes that the journal has missed. */
   #scan: Generator<void, void, void> | undefined;
   #rows: MachineRows;
   #rowsRead = 0;
@@ -53,11 +57,12 @@ export class Recorder {
   #isPruning = false;
   #failure: string | undefined;
   #timer: NodeJS.Timeout | undefined;
+  /** Increases whenever the next step is rescheduled, so that a superseded callback does nothing. */
   #plans = 0;
   #isIdle = false;
   #hasOverflowed = false;
   #isClosing = false;
-  /** Set while another thread starts the log over. A write would then block inside SQLite. */
+  /** Set while another thread is restarting the write-ahead log. A write would then block inside SQLite. */
   #restartingLog: Promise<void> | undefined;
   #damage: { readonly text: string; readonly atMs: number } | undefined;
 
@@ -75,7 +80,10 @@ export class Recorder {
     this.#step();
   }
 
-  /** The journal is saved first, so that a killed agent takes no answer back. A question that meets damage has the file replaced. */
+  /**
+   * Saves the journal and then reads it, so that a crash cannot lose changes that a client has already seen. If the
+   * read finds the file damaged, the file is replaced.
+   */
   readonly ask: AskJournal = async (question) => {
     const waiting = this.#queue.length > 0 ? this.#restartingLog : undefined;
     if (waiting !== undefined) await Promise.race([waiting, delay(LOG_WAIT_MS, undefined, { ref: false })]);
@@ -94,7 +102,7 @@ export class Recorder {
       return await question(journal);
     } catch (thrown) {
       if (journal === this.#journal && isDamage(thrown)) this.#fail(thrown);
-      // A long question may also find its journal closed by another one's failure.
+      // During a long read, a failure elsewhere may also have closed the journal.
       throw journal === this.#journal ? thrown : notReady(this.#failure);
     }
   };
@@ -122,6 +130,7 @@ export class Recorder {
     if (this.#isIdle) this.#later(GATHER_MS);
   }
 
+  /** Records some queued rows, advances the scan, saves if that is due, and schedules the next step. */
   #step(mustSave?: "and save"): void {
     if (this.#restartingLog !== undefined) return this.#later(GATHER_MS);
     try {
@@ -143,7 +152,7 @@ export class Recorder {
     return this.#scan !== undefined || this.#queue.length > 0;
   }
 
-  /** After a failure, the next save tries again. */
+  /** Has another thread checkpoint and restart the write-ahead log. After a failure, the next save tries again. */
   #restartLog(): void {
     this.#restartingLog = this.#daemon
       .restartLogOf(this.#path)
@@ -151,7 +160,10 @@ export class Recorder {
       .finally(() => (this.#restartingLog = undefined));
   }
 
-  /** Also follows the schema, which the store may adopt later than it arrives. */
+  /**
+   * Opens the journal if necessary, and starts a scan if one is needed. The schema is checked on every step, because
+   * the database may adopt a new schema some time after receiving it.
+   */
   #openJournal(): HistoryJournal {
     const { shape } = this.#rows;
     this.#rows = new MachineRows(this.#daemon.store, this.#options.addressColumn);
@@ -199,7 +211,7 @@ export class Recorder {
       // If a power cut brings the file back, its damage is found again.
       if (isDamaged) for (const end of ["", "-wal", "-shm"]) rmSync(this.#path + end, { force: true });
     } catch {
-      // The next attempt meets the same fault, and logs it.
+      // The next attempt will hit the same error, and log it.
     }
     this.#later(isFirst ? GATHER_MS : RETRY_AFTER_MS);
   }
@@ -217,7 +229,7 @@ export class Recorder {
     this.#timer = setTimeout(() => this.#step(), afterMs).unref();
   }
 
-  /** The step is dropped if a question, a failure or the stop has planned otherwise meanwhile. */
+  /** Lets other work run, and then continues, unless a read, a failure or the shutdown has rescheduled the step. */
   #goOnAfter(workedMs: number): void {
     const plan = this.#dropPlan();
     giveWay(workedMs, () => (plan === this.#plans ? this.#step() : undefined));
@@ -233,7 +245,7 @@ export class Recorder {
     journal.record(rows.map(({ table, key }) => this.#rows.look(table, key, atMs)));
   }
 
-  /** The store's rows, which may be new, and then the journal's, which may be gone. */
+  /** Scans the replica's rows to find new and changed ones, and then the journal's rows to find deleted ones. */
   *#compareAll(journal: HistoryJournal): Generator<void, void, void> {
     for (const table of this.#rows.tables) {
       for (let after: SqlValue[] | undefined = []; after !== undefined; yield) {
@@ -243,7 +255,7 @@ export class Recorder {
         after = last;
       }
     }
-    // Without waiting changes the journal now has every row of the store, so equal numbers leave no room for others.
+    // With an empty queue, the journal now has every row of the replica. If the counts match, it has no deleted rows.
     if (this.#queue.length === 0 && journal.rowCount === this.#rows.count()) return;
     for (let page: RowName[] = []; (page = journal.rowsAfter(page.at(-1), ROWS_PER_STEP)).length > 0; yield) {
       this.#rowsRead += page.length;

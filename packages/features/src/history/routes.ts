@@ -1,4 +1,8 @@
-/** The routes for an app's history and the timeline, which a region answers from its journal and a router from all regions. */
+/**
+ * The HTTP routes for an app's history and for the timeline of recent events. This file only parses the parameters and
+ * encodes the responses. `feature.ts` supplies the data: a worker reads its local journal of machine changes, and a
+ * router merges the responses of all regions.
+ */
 import { serve } from "@patina/api";
 import { AppError, readTime } from "@patina/base";
 import { API, HISTORY_PAGE, TIMELINE_PAGE } from "@patina/contract";
@@ -14,7 +18,7 @@ export interface HistoryRange {
 export interface TimelineRange {
   readonly sinceMs: number;
   readonly nowMs: number;
-  /** Of each kind. */
+  /** The most entries to return of each kind. */
   readonly limit: number;
 }
 

@@ -1,16 +1,22 @@
-/** Words the entries of the timeline. Details have durations and no times, since each reader has a time zone of its own. */
+/**
+ * Turns outages and machine changes into readable entries for the timeline (`timeline.ts`). Changes to one app that are
+ * close together, such as a deployment, are summarised as one entry, called a burst. The texts contain durations but no
+ * clock times, because the readers may be in any time zone.
+ */
 import { changeText, DEPLOY_PAUSE_MS, type Outage, type TimelineEntry } from "@patina/endpoints";
 import { duration } from "@patina/health";
 import type { OutageKind } from "@patina/database";
 import type { AppChange } from "./journal.js";
 
 const NAMED_MAX = 3;
-/** States are the users' own words, so an app may have any number. */
+/** Users choose their own state names, so an app may have any number. Further states are counted as "other". */
 const STATES_NAMED_MAX = 5;
 
 const iso = (ms: number): string => new Date(ms).toISOString();
 
-/** The latest first, so that a return stays above its outage if both have one time. */
+/**
+ * Returns the entries for an outage and its end. The end comes first, so it stays on top if both have the same time.
+ */
 export function outageEntries(cluster: string, kind: OutageKind, outage: Outage): TimelineEntry[] {
   const { names, away, isStopped, times, firstMs, downMs, lastMs } = outage;
   const back = names.filter((name) => !away.includes(name));
@@ -19,10 +25,12 @@ export function outageEntries(cluster: string, kind: OutageKind, outage: Outage)
     const subject = `${kind}${some.length === 1 ? "" : "s"} ${some.slice(0, NAMED_MAX).join(", ")}${rest}`;
     return { at: iso(atMs), cluster, kind, action, subject, detail: details.filter(Boolean).join("; "), names: some };
   };
+  const cause = kind === "region" ? "lost by the routers" : "no answer";
+  const stillAway = back.length === 0 ? "not back" : `${away.length} not back`;
   const down = entry("down", downMs, names, [
-    isStopped ? "stopped" : kind === "region" ? "lost by the routers" : "no answer",
+    isStopped ? "stopped" : cause,
     times > 1 ? `${times} times in ${duration(downMs - firstMs)}` : "",
-    away.length === 0 ? "" : back.length === 0 ? "not back" : `${away.length} not back`,
+    away.length === 0 ? "" : stillAway,
   ]);
   if (back.length === 0) return [down];
   const after = `${back.length === 1 ? "" : "the last "}after ${duration(lastMs - downMs)}`;
@@ -36,7 +44,7 @@ interface Burst {
   readonly counts: Map<string, number>;
 }
 
-/** Sums up changes, which come about in the order of their times, the newest first. */
+/** Groups changes into bursts. The changes must be added in roughly reverse chronological order. */
 export class AppBursts {
   readonly #all: Burst[] = [];
   readonly #earliest = new Map<string, Burst>();
@@ -58,7 +66,10 @@ export class AppBursts {
     return this.#all.length;
   }
 
-  /** The latest ones. Changes before `unreadMs` were not read, so a burst that may have begun earlier has "at least". */
+  /**
+   * Returns the latest bursts. Changes before `unreadMs` were not read, so a burst that may reach back there says "at
+   * least".
+   */
   entries(cluster: string, limit: number, unreadMs = -Infinity): TimelineEntry[] {
     const latest = this.#all.toSorted((a, b) => b.lastMs - a.lastMs).slice(0, limit);
     return latest.map(({ app, firstMs, lastMs, counts }) => {

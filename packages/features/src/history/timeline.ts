@@ -1,4 +1,8 @@
-/** Puts the timeline together from events, outages and the journal. Manual: ops/guide/operate/events.md. */
+/**
+ * Builds the timeline, a single chronological list of what has happened recently. It combines operators' actions,
+ * outages of workers or regions, and the machine changes in the agent's history journal. A worker builds its region's
+ * timeline, and a router merges those of all regions with its own events. Manual: ops/guide/operate/events.md.
+ */
 import type { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
@@ -13,14 +17,17 @@ import type { AskJournal } from "./recorder.js";
 import type { TimelineRange } from "./routes.js";
 import { AppBursts, outageEntries } from "./timeline-entries.js";
 
-/** The journal has no index by time, which each write would pay for. So one answer reads its latest changes, in steps. */
+/**
+ * The journal has no index by time, which would slow every write. A request therefore scans the latest changes in
+ * steps.
+ */
 const CHANGES_READ = { max: 100_000, perStep: 2000 };
-/** For all tries at a region together, so that a frozen one does not keep the others' entries from the caller. */
+/** The timeout for all attempts at one region, so that a frozen region does not hold up the other regions' entries. */
 const REGION_TIMEOUT_MS = 4000;
 
 export async function regionTimeline(daemon: Daemon, ask: AskJournal, range: TimelineRange): Promise<Timeline> {
   const { name: cluster } = daemon.store.cluster;
-  // Operations and outages matter most while the journal fails.
+  // If the journal fails, still return the operations and outages, which matter most at such a time.
   const apps = await ask(async (journal) => changedApps(cluster, journal, range)).catch((thrown: unknown) => ({
     gaps: [{ cluster, reason: messageOf(thrown) }],
   }));
@@ -72,7 +79,8 @@ export async function changedApps(
   const { first, last } = journal.sequence;
   const floor = Math.max(first, last - max + 1);
   let oldestMs: number | undefined;
-  // A change arrives with the time of its write, so old ones may lie between new ones, and no step can be left out.
+  // Do not stop at the first old change. Changes carry the time of their write, so a delayed one lies between newer
+  // ones.
   for (let end = last; end >= floor; end -= perStep) {
     const changes = journal.changesOfAll(sinceMs, Math.max(floor, end - perStep + 1), end);
     for (const change of changes) bursts.add(change);

@@ -1,4 +1,8 @@
-/** Sums up all members of this cluster in one document, since a browser cannot ask 5,000 agents. It works only while somebody asks. */
+/**
+ * Builds a report that summarises the state of all members of this agent's cluster. The dashboard and routers use it,
+ * because they cannot query each of up to 5,000 agents themselves. The reporter polls the members' readiness a few at a
+ * time, and only while somebody is requesting reports.
+ */
 import { PatinaClient } from "@patina/api";
 import type { Answer, API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -7,7 +11,7 @@ import { systemNow } from "@patina/system";
 import type { ClusterReport, WorkerState } from "../overview-documents.js";
 import { Roster } from "./roster.js";
 
-/** Members are asked for their readiness in turn: all of 5,000 within about three minutes. */
+/** How many members one round polls. At this rate, 5,000 members take about three minutes. */
 const ASKED_PER_ROUND = 50;
 const ROUND_EVERY_MS = 2000;
 const TIMEOUT_MS = 1500;
@@ -22,9 +26,9 @@ export class ClusterReporter {
   readonly #daemon: Daemon;
   readonly #differs: (node: string) => boolean;
   readonly #routers: (() => readonly string[]) | undefined;
-  /** By node. A member that refuses this agent's certificate gives no reasons. */
+  /** Each node's last readiness response. It has no reasons if the member rejected this agent's certificate. */
   readonly #readiness = new Map<string, Answer<typeof API.getReadiness>>();
-  /** Changed rows by second. */
+  /** The number of changed rows in each recent second. */
   readonly #changes = new Map<number, number>();
   readonly #firstSecond = second();
   #roundMs = -Infinity;
@@ -39,14 +43,15 @@ export class ClusterReporter {
       const now = second();
       if (!this.#changes.has(now))
         for (const old of this.#changes.keys()) if (old < now - SECONDS_KEPT) this.#changes.delete(old);
-      this.#changes.set(
-        now,
-        (this.#changes.get(now) ?? 0) + event.rows.filter(({ table }) => !table.startsWith("_patina")).length,
-      );
+      const userRows = event.rows.filter(({ table }) => !table.startsWith("_patina")).length;
+      this.#changes.set(now, (this.#changes.get(now) ?? 0) + userRows);
     });
   }
 
-  /** With `named`, the tiles are only the first workers whose names have that text. */
+  /**
+   * A detailed report adds `tiles`, the name and state of every worker, for the dashboard's grid. With `named`, the
+   * tiles are only the first workers whose names contain that text.
+   */
   report(isDetailed: boolean, named?: string): ClusterReport {
     const roster = new Roster(this.#daemon, (node) => this.#stateOfRunning(node));
     this.#askSome(roster.running);
@@ -80,7 +85,9 @@ export class ClusterReporter {
     return this.#readiness.get(node)?.ready === false ? "behind" : "alive";
   }
 
-  /** What several agents say in the same words is one notice. */
+  /**
+   * Collects the members' findings, most severe first. Identical texts from several agents are merged into one notice.
+   */
   #notices(roster: Roster): Notice[] {
     const byText = new Map<string, Notice>();
     for (const [node, readiness] of this.#readiness) {

@@ -1,4 +1,8 @@
-/** The metric `patina_conditions`: the judge's findings about what this agent knows by itself. A scrape makes it ask nobody. */
+/**
+ * Exports the metric `patina_conditions`, which makes the findings of `patina status` available for alerting. It
+ * applies the same rules as that command (`judgeFleet`), but only to facts that this agent already has. A scrape
+ * therefore causes no requests to other agents.
+ */
 import type { Daemon } from "@patina/daemon";
 import { type ClusterFacts, factsOfReport, judgeFleet, reportedIn, tallyOf, withEffects } from "@patina/health";
 import { Gauge } from "prom-client";
@@ -6,9 +10,9 @@ import type { RegionHurtApps } from "../overview-documents.js";
 import { Roster } from "./roster.js";
 
 export interface KnownBesides {
-  /** At the agent that counts its region's machines. */
+  /** The region's unhealthy apps. Only the region's coordinator has them. */
   readonly hurt?: RegionHurtApps | undefined;
-  /** At a router. */
+  /** The state of each region. Only routers have this. */
   readonly regions?: readonly ClusterFacts[];
 }
 
@@ -25,10 +29,9 @@ export function watchConditions(daemon: Daemon, cluster: string, besides: () => 
         ...ownFacts(daemon, cluster),
         hurt: hurt && { ...tallyOf(cluster, hurt.byCause), isWhole: hurt.isWhole },
       };
-      for (const { name, severity, cluster: about, count, effects } of withEffects(
-        judgeFleet({ clusters: [own, ...regions] }),
-      )) {
-        // A finding that sums up several agents has each of them among its effects.
+      const findings = withEffects(judgeFleet({ clusters: [own, ...regions] }));
+      for (const { name, severity, cluster: about, count, effects } of findings) {
+        // Skip a finding that summarises several agents. Each agent is also among its effects, and would count twice.
         const isSum = count > 1 && effects.some((it) => it.name === name);
         if (!isSum) this.inc({ finding: name, severity, about }, count);
       }

@@ -1,4 +1,7 @@
-/** The metric `patina_down_apps`, on which the alert PatinaAppDown pages. */
+/**
+ * Exports the metric `patina_down_apps`, the number of apps that have no healthy machine in any region. The alert
+ * PatinaAppDown pages on it. Routers report the metric, or one worker if the fleet has no routers.
+ */
 import type { Daemon } from "@patina/daemon";
 import { Gauge } from "prom-client";
 import { lazy } from "../on-demand.js";
@@ -24,13 +27,16 @@ export function watchDownApps(daemon: Daemon, count: () => number | undefined): 
   });
 }
 
-/** A router has to ask the regions. A scrape must not wait for them, so it gets the last count, and starts the next one. */
+/**
+ * Returns the `count` function for a router, which has to query the regions. A scrape must not wait for them, so it
+ * gets the previous count and triggers the next one.
+ */
 export function countAfterScrapes(source: FleetSource): () => number | undefined {
   const isSilent = async (region: string): Promise<boolean> => source.agents.isLost(region);
   const apps = lazy(async () => new (await import("./fleet-apps.js")).FleetApps({ ...source, isSilent }));
   const counted = new Latest(async () => {
     const { down, uncounted } = await (await apps()).hurt(RECENT_MS);
-    // Zero would claim that no app is down.
+    // If some regions could not be counted, zero would wrongly claim that no app is down.
     return down.count === 0 && uncounted.length > 0 ? undefined : down.count;
   }, COUNT_EVERY_MS);
   return () => {

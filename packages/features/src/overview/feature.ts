@@ -1,4 +1,9 @@
-/** Serves the health of the fleet to `patina status`, the dashboard and the metrics. Manual: ops/guide/operate/monitoring.md. */
+/**
+ * The overview feature, which provides the fleet's health to `patina status`, the dashboard and the metrics. Each
+ * worker serves a report about its own region, and routers combine those reports into a view of the whole fleet. In a
+ * standalone fleet, which has one region and no routers, workers serve the fleet-wide routes too. Manual:
+ * ops/guide/operate/monitoring.md.
+ */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";

@@ -1,6 +1,8 @@
 /**
- * Finds the fleet's hurt apps when somebody asks. Each region lists its own, and the index tells whether another region serves them.
- * Nothing is written to the index, and no app is followed.
+ * Finds the fleet's unhealthy apps, and lists apps with their health, for `patina status`, the dashboard and the
+ * metrics. Each region reports the apps that have no healthy machine there. The global index then shows whether another
+ * region still serves such an app (`degraded`) or none does (`down`). The work is done only on request; it writes
+ * nothing to the index, and subscribes to no app. The API's name for unhealthy apps is `hurt`.
  */
 import { API, type GivenAnswer, type HEALTH_FILTERS, HURT_APPS_MAX } from "@patina/contract";
 import { type AppPlace, type AppState, appStateOf, AppTally, type HurtApps } from "@patina/health";
@@ -16,34 +18,35 @@ type Page = GivenAnswer<typeof API.listAppHealth>;
 
 export interface AppsQuestion {
   readonly health: (typeof HEALTH_FILTERS)[number] | undefined;
-  /** In lower case. */
+  /** Text that an app's name must contain, in lower case. */
   readonly contains: string;
   readonly app: string | undefined;
   readonly isByName: boolean;
   readonly limit: number;
+  /** The last app of the previous page, or an empty string for the first page. */
   readonly after: string;
 }
 
 export interface FleetAppsParts extends Pick<FleetSource, "map" | "mapped" | "agents" | "index"> {
-  /** Whether the region does not answer. */
+  /** Whether the region is unreachable. */
   readonly isSilent: (region: string) => Promise<boolean>;
-  /** Without this, the regions' histories are not read. */
+  /** Finds apps that recently lost their last endpoint. If it is omitted, the regions' histories are not read. */
   readonly emptied?: FleetEmptied;
 }
 
 interface Counted {
   readonly hurt: HurtApps;
-  /** By region and app. */
+  /** Why each unhealthy app is unhealthy, by region and then by app. */
   readonly causes: ReadonlyMap<string, ReadonlyMap<string, string>>;
-  /** Both in the order of names. */
+  /** `down` and `degraded` are both sorted by name. */
   readonly down: readonly string[];
   readonly degraded: readonly string[];
   readonly emptied?: Emptied["apps"] | undefined;
 }
 
-/** The walk for the apps of silent regions ends after so many names of the index. */
+/** An unreachable region's apps are found by scanning the index. The scan stops after this many apps. */
 const WALKED_MAX = 500_000;
-/** A silent region's part of the index hardly changes. */
+/** How long a scan's result is reused. An unreachable region's entries in the index hardly change. */
 const WALK_KEPT_MS = 10_000;
 
 export class FleetApps {
@@ -56,12 +59,15 @@ export class FleetApps {
     this.#parts = parts;
   }
 
-  /** A page that asks every second takes a recent count after `patienceMs`. */
+  /** Summarises the unhealthy apps. If a recent count exists, this waits at most `patienceMs` for a newer one. */
   async hurt(patienceMs: number): Promise<HurtApps> {
     return (await this.#recent(patienceMs)).hurt;
   }
 
-  /** Throws `not-ready` as `GET /v1/apps` does, since a script would take a part of the list for all of it. */
+  /**
+   * Returns one page of apps. Like `GET /v1/apps`, it throws `not-ready` while the index is loading, because a script
+   * would mistake a partial list for the whole.
+   */
   async page(question: AppsQuestion): Promise<Page> {
     this.#parts.index.assertLoaded();
     const counted = await this.#recent(RECENT_MS);
@@ -96,24 +102,28 @@ export class FleetApps {
     };
   }
 
-  /** One more than the limit, if there are so many. */
+  /**
+   * Returns a page's app names, plus one more if there is a next page. Unless sorted by name, unhealthy apps come
+   * first.
+   */
   async #namesFor(
     { health, contains, isByName, limit, after }: AppsQuestion,
     { down, degraded, emptied }: Counted,
   ): Promise<string[]> {
     const unhealthy = health === "down" ? down : [...down, ...degraded];
-    const hurt = health === "emptied" ? [...(emptied?.keys() ?? [])] : unhealthy;
+    const matching = health === "emptied" ? [...(emptied?.keys() ?? [])] : unhealthy;
     const isWanted = (app: string): boolean => app.toLowerCase().includes(contains);
     if (health !== undefined && isByName)
-      return hurt
+      return matching
         .filter((app) => app > after && isWanted(app))
         .sort()
         .slice(0, limit + 1);
-    const first = isByName ? [] : hurt;
+    const first = isByName ? [] : matching;
     const at = first.indexOf(after);
-    // An app that has recovered since the page before stands among the others now.
-    const rest =
-      after === "" || at >= 0 ? first.slice(at + 1) : health === undefined ? [] : first.filter((app) => app > after);
+    // If the previous page's last app is not in `first`, it is healthy or has recovered since. Continue by name then.
+    let rest: readonly string[] = [];
+    if (after === "" || at >= 0) rest = first.slice(at + 1);
+    else if (health !== undefined) rest = first.filter((app) => app > after);
     const names = rest.filter(isWanted).slice(0, limit + 1);
     if (health !== undefined) return names;
     const listed = new Set(first);
@@ -169,7 +179,7 @@ export class FleetApps {
     return { hurt, causes, down: down.names, degraded: degraded.names, emptied: emptied?.apps };
   }
 
-  /** By region. Undefined for one that has not said. */
+  /** Collects each region's list of unhealthy apps. The value is undefined for a region without a recent response. */
   async #lists(): Promise<Map<string, RegionHurtApps | undefined>> {
     const { mapped, agents, isSilent } = this.#parts;
     const silent: string[] = [];
@@ -190,7 +200,10 @@ export class FleetApps {
     return new Map([...lists, ...(await walk)]);
   }
 
-  /** Every app that a silent region has served is hurt there. */
+  /**
+   * Builds the lists of unreachable regions from the index: every app that such a region was serving is unhealthy
+   * there.
+   */
   async #servedIn(silent: readonly string[]): Promise<Map<string, RegionHurtApps>> {
     const served = new Map(silent.map((region): [string, string[]] => [region, []]));
     let walked = 0;
@@ -209,7 +222,7 @@ export class FleetApps {
     return new Map([...served].map(([region, apps]) => [region, listOf(apps)]));
   }
 
-  /** A region may name an app before the index has it. */
+  /** Lists an app's regions and its problem in each. A region may report an app before the index lists it there. */
   #placesOf(app: string, causes: Counted["causes"]): AppPlace[] {
     const places = new Map<string, AppPlace>(
       this.#parts.map.lookup(app).map((it) => [it.region, { region: it.region, class: it.class }]),

@@ -1,4 +1,8 @@
-/** Asks each region which apps have just lost their last endpoint there, and keeps those that no other region serves. */
+/**
+ * Finds the fleet's "emptied" apps, which have recently lost their last endpoint anywhere, for example through a bad
+ * deployment. It asks each region which apps have just lost their last endpoint there, and keeps those that no other
+ * region serves. `fleet-apps.ts` adds the result to the fleet's health.
+ */
 import type { PatinaClient } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
 import {
@@ -22,7 +26,7 @@ const LONGER_HISTORY_WITHIN_MS = 300;
 
 export interface Emptied {
   readonly summary: EmptiedApps;
-  /** By name, in the order of urgency. */
+  /** The emptied apps by name, most urgent first. */
   readonly apps: ReadonlyMap<string, EmptiedApp>;
 }
 
@@ -74,7 +78,7 @@ export class FleetEmptied {
     }
     const apps: EmptiedApp[] = [];
     await inTurns([...reported], ([app, { emptied, regions }]) => {
-      // The index lags behind a region, and holds a mass withdrawal back, so the region's own report counts.
+      // Trust a region's own report over the index, which lags behind it and deliberately delays a mass withdrawal.
       const isServed = map.lookup(app).some((it) => it.class === "serving" && !regions.includes(it.region));
       if (!isServed && !unhealthy.has(app)) apps.push(view.isFollowed(app) ? { ...emptied, inDemand: true } : emptied);
     });

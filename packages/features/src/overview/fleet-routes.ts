@@ -1,4 +1,8 @@
-/** The routes of the page and its data, which are the same at a router and at a worker of a standalone fleet. */
+/**
+ * Adds the API routes that describe the whole fleet: its regions, apps, workers and restore points. The dashboard and
+ * `patina status` read them. Routers serve these routes, and so do the workers of a standalone fleet, which has one
+ * region and no routers.
+ */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
@@ -8,7 +12,10 @@ import type { OverviewData } from "./overview-data.js";
 
 export interface FleetRoutesParts {
   readonly data: () => Promise<OverviewData>;
-  /** `patina status` reads the fleet's health here too, so only the page's files and the store's listings need `ui.enabled`. */
+  /**
+   * The setting `ui.enabled`. Only the routes that read the object store need it, because `patina status` uses the
+   * others.
+   */
   readonly isPageOn: boolean;
   /** Throws if this agent cannot answer for the fleet. */
   readonly assertAnswers?: () => void;

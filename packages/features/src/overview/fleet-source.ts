@@ -1,4 +1,8 @@
-/** Where the page's data comes from: a router's index, or the tables of a worker whose region is the whole fleet. */
+/**
+ * Defines `FleetSource`, from which the overview feature learns the fleet's regions and apps. It has two
+ * implementations, so that the same routes work with and without routers. `router-source.ts` reads a router's global
+ * index, and `standalone-source.ts` reads the tables of a worker whose region is the whole fleet.
+ */
 import type { AppPlace } from "@patina/health";
 import type { GlobalContext } from "../context.js";
 import type { ClusterReport, RegionOverview } from "../overview-documents.js";
@@ -7,7 +11,7 @@ import type { ClusterReport, RegionOverview } from "../overview-documents.js";
 export interface AppMap {
   readonly size: number;
   appsIn(region: string): number;
-  /** The next `count` apps after this name, in the order of names. */
+  /** Returns the next `count` app names after `after`, in sorted order. */
   appsAfter(after: string, count: number): readonly string[];
   lookup(app: string): readonly Pick<AppPlace, "region" | "class">[];
 }
@@ -16,7 +20,7 @@ export interface FleetSource extends Pick<GlobalContext, "regions" | "agents" | 
   readonly map: AppMap;
   /** The regions whose apps are in the map. */
   readonly mapped: () => readonly string[];
-  /** What is known of a region without asking it. */
+  /** Returns what is known about a region without contacting it, such as the age of its last heartbeat. */
   readonly standingOf: (
     region: string,
   ) => Pick<RegionOverview, "generation" | "location" | "grade" | "heardAgeMs" | "standalone">;

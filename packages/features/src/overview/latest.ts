@@ -1,15 +1,21 @@
-/** The latest answer to a question that many callers share. One request runs at a time, and no caller waits long for it. */
+/**
+ * Caches the latest result of a slow request that many callers need, such as a region's health report. At most one
+ * request runs at a time, and it is repeated no more often than a given interval. Callers wait only briefly for a fresh
+ * result and otherwise use the previous one, so an unreachable region cannot hold up the dashboard.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 
-/** After so long without a question, a failure says nothing about the present. */
+/**
+ * A failure that is older than this when the next request starts is forgotten, as it says nothing about the present.
+ */
 const FAILURE_KEPT_MS = 5000;
 
 export class Latest<T> {
-  /** It stays after a failure. */
+  /** The last successful result. It is kept when a later request fails. */
   last: { readonly value: T; readonly atMs: number; readonly tookMs: number } | undefined;
-  /** Why the last request has failed. */
+  /** Why the last request failed, or null if it did not. */
   failure: string | null = null;
   readonly #ask: () => Promise<T>;
   readonly #everyMs: number;
@@ -28,12 +34,12 @@ export class Latest<T> {
     return this.#nowMs() - (this.last?.atMs ?? -Infinity);
   }
 
-  /** For how long the running request has had no answer. */
+  /** How long the current request has been running, or 0 if there is none. */
   get pendingMs(): number {
     return this.#running === undefined ? 0 : this.#nowMs() - this.#askedMs;
   }
 
-  /** Asks again if that is due, and waits until the request is `patienceMs` old. */
+  /** Starts a request if one is due, and waits until it finishes or has been running for `patienceMs`. */
   async refresh(patienceMs: number): Promise<void> {
     if (this.#running === undefined && this.#nowMs() - this.#askedMs >= this.#everyMs) {
       this.#askedMs = this.#nowMs();

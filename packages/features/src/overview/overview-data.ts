@@ -1,4 +1,8 @@
-/** Collects the fleet's health from the regions, for the page and the command. All callers share each request, and none waits for a dead region. */
+/**
+ * Collects health reports, worker details and restore points from the regions, for the routes in `fleet-routes.ts` that
+ * the dashboard and `patina status` read. Reports are cached and shared between callers, so more open dashboards do not
+ * mean more requests. No caller waits long for an unreachable region: it gets the region's last report instead.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import type { PatinaClient } from "@patina/api";
 import { AppError } from "@patina/base";
@@ -27,17 +31,17 @@ export interface PageParts extends FleetSource {
 }
 
 const REPORT_EVERY_MS = 1000;
-/** How long a page waits for a fresh report, before it gets the last one with its age. */
+/** How long a caller waits for a fresh report before it gets the previous one, together with its age. */
 const PATIENCE_MS = 250;
-/** A request may try several frozen agents before it fails. The region counts as silent sooner. */
+/** A region counts as unreachable after this long. The request itself may take longer, trying several frozen agents. */
 const SILENT_AFTER_MS = 5000;
 const SEARCH_WITHIN_MS = 1000;
 const FOUND_MAX = 20;
-/** Listing an object store costs money. */
+/** How long results from the object store are cached, because listing it costs money. */
 const RESTORE_POINTS_EVERY_MS = 5000;
 const WAITING_EVERY_MS = 15_000;
 const OF_STORE = { timeoutMs: 20_000 };
-/** The entries used longest ago are dropped, and fetched again. */
+/** The size of each cache. The least recently used entries are evicted, and fetched again if needed. */
 const KEPT_MAX = 1000;
 
 export class OverviewData {
@@ -66,7 +70,7 @@ export class OverviewData {
     return { apps: map.size, regions, routers, hurt };
   }
 
-  /** Throws `region-unknown`, and as the region does. */
+  /** Fetches a worker's report. Throws `region-unknown`, `region-unreachable`, or the region's own error. */
   async worker(region: string, name: string): Promise<WorkerReport> {
     this.#checkName(region);
     const report = await this.#ask(region, async (client) => client.call(API.getWorkerReport, { path: { name } }));
@@ -98,6 +102,10 @@ export class OverviewData {
     return this.#overview(region, true);
   }
 
+  /**
+   * If the region is down, which is when checkpoints matter most, this reads the router's own object store, which
+   * usually has them.
+   */
   async restorePoints(region: string): Promise<RestorePoints> {
     const ownStore = async (): Promise<RestorePoints> => (await this.#parts.own.restorePoints()).list(region);
     return this.#once(region, "", async () =>
@@ -121,7 +129,7 @@ export class OverviewData {
     });
   }
 
-  /** Undefined for a region that is down. Its checkpoints matter most then, and the router's own store usually has them. */
+  /** Sends a request to a region. Returns undefined without trying if the region is down. */
   async #ask<T>(region: string, request: (client: PatinaClient) => Promise<T>): Promise<T | undefined> {
     const { failure } = await this.#reportOf(region, false);
     if (failure !== null || this.#parts.standingOf(region).grade !== "fresh") return undefined;
@@ -170,7 +178,10 @@ export class OverviewData {
     };
   }
 
-  /** The router's own store usually has the region's notes too. */
+  /**
+   * Finds out why an unreachable region's agents are waiting to start. They leave a note in their object store, which
+   * is usually the router's too.
+   */
   async #waitingIn(region: string): Promise<string | undefined> {
     const read = async () => (await this.#parts.own.restorePoints()).waiting(region, systemNow().wallMs);
     const note = this.#waiting.get(region) ?? new Latest(read, WAITING_EVERY_MS);

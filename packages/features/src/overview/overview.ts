@@ -1,12 +1,19 @@
-/** Loads the code for the web page's data when the first page asks for it. */
+/**
+ * Sets up the two things that an agent can report about its own cluster: the state of its members, and its restore
+ * points. The code for both is loaded on the first request. This file also tracks which members' replicas differ from
+ * this agent's, and raises the finding `differing-copies`.
+ */
 import type { Daemon } from "@patina/daemon";
 import { lazy } from "../on-demand.js";
 import type { ClusterReporter } from "./cluster-reporter.js";
 import type { RestorePointReader } from "./restore-points.js";
 
-/** As the alert PatinaCopiesDiffer. In a large cluster, two members may not compare their rows again for long. */
+/**
+ * How long a difference is remembered, matching the alert PatinaCopiesDiffer. In a large cluster, it may be a long time
+ * before the same two members compare their rows again.
+ */
 const DIFFERS_FOR_MS = 600_000;
-/** Two agents merge their rows at once, which ends most differences. */
+/** The finding is delayed by this long, because agents merge their rows at once, which resolves most differences. */
 const MERGED_WITHIN_SECONDS = 20;
 
 export interface Overview {
@@ -14,7 +21,7 @@ export interface Overview {
   readonly restorePoints: () => Promise<RestorePointReader>;
 }
 
-/** A worker gives `routers`, the URLs of the routers that it knows. */
+/** On a worker, `routers` returns the URLs of the routers that it knows. */
 export function overviewOf(daemon: Daemon, routers?: () => readonly string[]): Overview {
   const differs = watchDifferences(daemon);
   return {
@@ -25,7 +32,10 @@ export function overviewOf(daemon: Daemon, routers?: () => readonly string[]): O
   };
 }
 
-/** Follows them from the start, because a difference may be found long before anybody looks. Returns whether a node's copy differs. */
+/**
+ * Returns a function that says whether a node's replica differs from this agent's. Tracking begins at startup, because
+ * a difference may be detected long before anybody requests a report.
+ */
 function watchDifferences(daemon: Daemon): (node: string) => boolean {
   const foundMs = new Map<string, number>();
   const differs = (node: string): boolean =>

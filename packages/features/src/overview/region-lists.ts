@@ -1,12 +1,19 @@
-/** The limits for collecting lists of apps from all regions, and a loop that handles long lists without delaying lookups. */
+/**
+ * Shared limits for `fleet-apps.ts` and `fleet-emptied.ts`, which both collect lists of apps from all regions. Those
+ * lists can be very long, so this file also has a loop that processes them in batches and lets the agent serve lookups
+ * in between.
+ */
 import { Slices } from "@patina/system";
 
 export const COUNT_EVERY_MS = 1000;
-/** A slower region counts with its last answer, if that is recent enough, and otherwise as uncounted. */
+/**
+ * How long to wait for a region. After that, its previous list is used if it is newer than `RECENT_MS`, and otherwise
+ * the region is reported as uncounted.
+ */
 export const REGION_PATIENCE_MS = 1300;
 export const RECENT_MS = 10_000;
 export const REGIONS_MAX = 1000;
-/** So many apps are handled between two other answers. */
+/** How many apps are processed before other work may run. */
 export const APPS_PER_TURN = 500;
 
 export async function inTurns<T>(apps: readonly T[], work: (app: T) => void): Promise<void> {

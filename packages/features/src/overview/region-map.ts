@@ -1,9 +1,15 @@
-/** A standalone region's apps, in the form of a router's map. The worker reads them from its tables, and only while somebody asks. */
+/**
+ * Presents a worker's apps in the form of a router's map of apps to regions. A standalone fleet has one region and no
+ * routers, so its workers need this to serve the dashboard and `patina status`. The apps are read from the worker's
+ * tables, and only on request.
+ */
 import { monotonicMs } from "@patina/system";
 import type { StandaloneRegion } from "../context.js";
 import type { AppMap } from "./fleet-source.js";
 
-/** A list is reused for ten times as long as it took to read, so that open pages cannot keep a large region's worker busy. */
+/**
+ * A list is reused for this multiple of the time it took to read, so that open dashboards cannot keep the worker busy.
+ */
 const KEPT_PER_READING_MS = 10;
 
 export class RegionMap implements AppMap {

@@ -1,4 +1,8 @@
-/** Reads from this agent's object store to which times a cluster can be restored, and what a restore would fetch. */
+/**
+ * Reads the object store for the dashboard's checkpoint view. It lists the points in time to which a cluster can be
+ * restored, and previews how much a restore would download. A base is a full checkpoint, and a delta holds the changes
+ * since an earlier one. A proof records that a checkpoint has passed a test restore (a drill).
+ */
 import { AppError, must } from "@patina/base";
 import {
   listCheckpoints,
@@ -11,7 +15,7 @@ import {
 import { systemNow } from "@patina/system";
 import type { RestorePoints, RestorePreview } from "../overview-documents.js";
 
-/** Two days have 17,000 deltas. Of those within 2 % of each other's age only one is listed, which leaves a few hundred. */
+/** Two days produce 17,000 deltas. Listing only those whose ages differ by at least 2 % leaves a few hundred. */
 const AGE_STEP = 1.02;
 
 export class RestorePointReader {
@@ -26,7 +30,8 @@ export class RestorePointReader {
     const [entries, proofs, nowMs] = await Promise.all([
       listCheckpoints(objects, cluster),
       readProofs(objects, cluster),
-      // A directory tells its time by a write, and this list matters most while the store refuses writes.
+      // A directory store finds out its time by writing a file. Fall back to this host's clock, because the list
+      // matters most while the store is rejecting writes.
       objects.now().catch(() => systemNow().wallMs),
     ]);
     let nextAgeMs = -Infinity;
@@ -56,7 +61,10 @@ export class RestorePointReader {
     };
   }
 
-  /** Why the cluster's agents without data wait. Such an agent opens no port, and leaves its reason in the store. */
+  /**
+   * Returns why agents that have no data are waiting to start. They open no port, so they write the reason to the
+   * store.
+   */
   async waiting(cluster: string, nowMs: number): Promise<string | undefined> {
     const objects = this.#open();
     const generation = Math.max(1, await newestGeneration(objects, cluster));

@@ -1,16 +1,21 @@
-/** What this agent knows of its cluster's members and backup without asking anyone. */
+/**
+ * A snapshot of the state of this cluster's members and backup, built only from what the agent already knows. It
+ * combines the roster (the members recorded in the database) with their liveness from gossip, and gives each a display
+ * name. It is the basis of the cluster report for the dashboard, and of the metric `patina_conditions`. A member is
+ * `unwell` if it is dead, stopped or not ready.
+ */
 import { hlcToMs } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { GLOBAL, shellWord } from "@patina/health";
 import type { ClusterReport, WorkerState } from "../overview-documents.js";
 
-/** The other unwell agents are only counted. */
+/** The most unwell members that a summary names. The rest are only counted. */
 const UNWELL_MAX = 20;
 const STATES: Readonly<Record<string, WorkerState>> = { suspect: "suspect", left: "stopped", dead: "dead" };
 const UNWELL: ReadonlySet<WorkerState> = new Set(["dead", "stopped", "behind"]);
 
 export class Roster {
-  /** By node. */
+  /** Each member's state, by node id. */
   readonly states = new Map<string, WorkerState>();
   readonly #daemon: Daemon;
   readonly #members: Map<string, { readonly state: string; readonly api: string }>;
@@ -24,7 +29,7 @@ export class Roster {
       this.states.set(node, STATES[this.#members.get(node)?.state ?? "dead"] ?? stateOfRunning(node));
   }
 
-  /** By node, the APIs of the members that run. */
+  /** The API URLs of the members that are alive, by node id. */
   get running(): Map<string, string> {
     return new Map([...this.#members].flatMap(([node, { state, api }]) => (state === "alive" ? [[node, api]] : [])));
   }
@@ -56,12 +61,14 @@ export class Roster {
     return { by: this.nameOf(this.#daemon.nodeId), workers, unwell, checkpoints: this.#checkpoints() };
   }
 
+  /** Describes an absent member: how long it has been gone, which host has taken its name, and how to remove it. */
   #absenceOf(node: string): { forMs?: number; successor?: string; removal?: string } {
     const { store } = this.#daemon;
     const [departure, namesakes] = [store.members.departure(node), this.#namesakesOf(node)];
     const successor = namesakes.find((other) => this.#members.get(other)?.state === "alive");
     const name = shellWord(store.workers.all().get(node) ?? "");
-    // A router without a name is shown by its address, which the command does not accept with its port.
+    // A router without a unique name must be removed by its node id. The command does not accept the `HOST:PORT` that
+    // is shown for it.
     const needsNode = store.cluster.name === GLOBAL && (namesakes.length > 0 || !store.workers.all().has(node));
     return {
       ...(departure && { forMs: Math.max(0, Math.round(this.#daemon.now().wallMs - hlcToMs(departure.hlc))) }),

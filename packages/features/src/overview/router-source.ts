@@ -1,4 +1,8 @@
-/** The fleet as a router knows it from its index. */
+/**
+ * Provides the overview feature, which serves the dashboard and `patina status`, with a router's knowledge of the
+ * fleet. Regions and apps come from the router's in-memory copy of the global index (`rib`), whose `fib` maps each app
+ * to its regions. `standalone-source.ts` is the equivalent for a fleet without routers.
+ */
 import { defaultRouterConfig, gradeOf } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { GlobalContext } from "../context.js";

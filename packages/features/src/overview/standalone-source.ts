@@ -1,4 +1,8 @@
-/** The fleet as a worker knows it, if its region is the whole fleet. The worker asks itself whatever a router would ask the region. */
+/**
+ * Provides the overview feature with a worker's knowledge of a standalone fleet, which has one region and no routers.
+ * The worker plays the router's part: it lists apps from its own tables, and sends to its own API the requests that a
+ * router would send to the region.
+ */
 import { PatinaClient } from "@patina/api";
 import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";

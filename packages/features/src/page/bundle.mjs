@@ -1,4 +1,8 @@
-/** Builds the files that routers serve at /ui/. The land of the map is drawn here, so that the browser needs no atlas. */
+/**
+ * The build step that produces the dashboard's files, which agents serve at /ui/. It bundles the browser code, copies
+ * the static files and renders the manual. It also draws the world map's land as an SVG, so that the browser needs no
+ * map data or library.
+ */
 import { cpSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
@@ -8,7 +12,7 @@ import { feature } from "topojson-client";
 import { writeManual } from "./manual.mjs";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
-/** As in world-map.tsx. */
+/** The latitudes at which the map is cut off. They must match those in world-map.tsx. */
 const [NORTH, SOUTH] = [76, -56];
 const UNITS_PER_DEGREE = 4;
 
@@ -16,7 +20,7 @@ const require = createRequire(import.meta.url);
 /** The outlines are Natural Earth's, which are in the public domain. */
 const ATLAS = require.resolve("world-atlas/land-110m.json");
 
-/** Returns the files of libraries that it has used beside the bundler. */
+/** Writes the files. Returns the third-party files that it used directly, which the bundler does not know about. */
 export async function bundleFiles(root, build) {
   const dir = join(root, "global/bundle/page");
   await build({

@@ -1,10 +1,14 @@
-/** Renders the manual as HTML, so that a finding's runbook opens from the page without the internet, and matches the agent's release. */
+/**
+ * The build step that renders Patina's manual from Markdown to HTML for the dashboard; `bundle.mjs` calls it. Agents
+ * serve these pages themselves, so a finding's runbook opens without internet access, and always matches the agent's
+ * release.
+ */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, posix } from "node:path";
 import { Marked } from "marked";
 import { gfmHeadingId } from "marked-gfm-heading-id";
 
-/** Below `ops/`. The pages for Patina's own developers are left out. */
+/** The folders under `ops/` that are rendered. The pages for Patina's own developers are left out. */
 const FOLDERS = ["runbooks", "guide", "guide/use", "guide/operate", "guide/integrate", "guide/reference"];
 
 const asHtml = (address) => address.replace(/\.md(?=#|$)/, ".html");
@@ -26,7 +30,7 @@ export function writeManual(root, dir) {
 function render(markdown, page, pages) {
   const renderer = {
     link({ href, tokens }) {
-      if (/^(https?:|#)/.test(href)) return false; // Leaves it to the library.
+      if (/^(https?:|#)/.test(href)) return false; // Use the library's default rendering.
       const text = this.parser.parseInline(tokens);
       const isServed = pages.includes(posix.join(posix.dirname(page), href.split("#")[0]));
       return isServed ? `<a href="${asHtml(href)}">${text}</a>` : text;

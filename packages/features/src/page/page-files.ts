@@ -1,4 +1,7 @@
-/** Serves the files of the web page from memory. Every path without a file is a view, and gets the page. */
+/**
+ * Serves the dashboard's static files from memory, with ETags and gzip. The dashboard is a single-page app, so any path
+ * under `/ui/` that is not a file gets `index.html`, and the browser then chooses the view.
+ */
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync } from "node:fs";
 import { extname } from "node:path";
@@ -16,7 +19,8 @@ const TYPES: Readonly<Record<string, string>> = {
 const HEADERS = {
   "content-security-policy": "default-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'",
   "x-content-type-options": "nosniff",
-  "cache-control": "no-cache", // Browsers ask again, so that no old page meets an upgraded router.
+  // Browsers must revalidate, so that they never run an old dashboard against an upgraded router.
+  "cache-control": "no-cache",
   vary: "accept-encoding",
 };
 

@@ -1,4 +1,7 @@
-/** Numbers and times as the page writes them. */
+/**
+ * Formats numbers, sizes and times for display in the dashboard. Some of the functions come from `@patina/health`, so
+ * that the dashboard writes them in the same way as the findings do.
+ */
 export { ago, count, duration, number } from "@patina/health";
 
 export function size(bytes: number): string {
@@ -6,7 +9,7 @@ export function size(bytes: number): string {
   return `${(bytes / 1024 ** power).toFixed(power < 2 ? 0 : 1)} ${["bytes", "KiB", "MiB", "GiB"][power]}`;
 }
 
-/** In the reader's time zone. */
+/** Formats a date and time in the browser's time zone. */
 export function clock(at: number | string): string {
   return new Date(at).toLocaleString("en-GB", {
     day: "numeric",

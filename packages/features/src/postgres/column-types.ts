@@ -1,12 +1,15 @@
-/** The PostgreSQL types that columns are announced with. A cell reaches the listener in its type's text form. */
+/**
+ * The column types that the PostgreSQL listener reports to its clients. Query results reach the listener as text, so
+ * each type also has a function that converts that text to PostgreSQL's binary format, for clients that request it.
+ */
 import { DAY, intervalOf, microsOf, YEAR_2000 } from "./values/times.js";
 
 export interface ColumnType {
   readonly oid: number;
-  /** As in pg_type, and as in SQL. */
+  /** The type's name in `pg_type`, such as `int8`. `sqlName` is its name in SQL, such as `bigint`. */
   readonly name: string;
   readonly sqlName: string;
-  /** In bytes; -1 if it varies. */
+  /** The size in bytes, or -1 if it varies. */
   readonly size: number;
   readonly binary: (cell: string) => Buffer;
 }
@@ -42,6 +45,7 @@ export const COLUMN_TYPES: readonly ColumnType[] = [
   { oid: 1186, name: "interval", sqlName: "interval", size: 16, binary: intervalBytes },
 ];
 
+/** Returns the type that clients are told: `float8` for `numeric`, and `text` for any type not listed above. */
 export function announcedFor(type: string): ColumnType {
   return COLUMN_TYPES.find(({ name }) => name === (type === "numeric" ? "float8" : type)) ?? TEXT;
 }

@@ -1,11 +1,13 @@
 /**
- * Read-only queries for PostgreSQL's clients. Manual: ops/guide/integrate/postgres.md.
+ * The optional feature that lets PostgreSQL clients, such as psql and Grafana, run read-only queries on the agent's
+ * SQLite database. This file declares the `[postgres]` configuration section, and starts the listener. Manual:
+ * ops/guide/integrate/postgres.md.
  *
  *   wire/      the protocol: logging in, simple and extended queries, cancelling
- *   syntax/    reads a query into a tree
- *   compiler/  finds the types in that tree, and writes SQLite's SQL with PostgreSQL's meaning
- *   values/    PostgreSQL's types: their text, their binary forms and their casts
- *   sql/       the reader processes' side: the schema, the catalogs, and the functions that compiled queries call
+ *   syntax/    parses a query into a tree
+ *   compiler/  infers the types in that tree, and generates SQLite SQL that behaves as PostgreSQL would
+ *   values/    PostgreSQL's types: their text forms, their binary forms and their casts
+ *   sql/       the code for the query processes: the schema, the catalogs, and the functions that compiled queries call
  */
 import { addressSchema, type Feature, listenerTokenSchema } from "@patina/daemon";
 import { z } from "zod";
@@ -24,7 +26,7 @@ const sections = {
     .describe("A listener for read-only queries of PostgreSQL's clients."),
 };
 
-/** Released configurations have this listener in another section. */
+/** The listener can also be configured in the `[corrosion]` section, which existing configurations rely on. */
 const olderKeys = z.object({ corrosion: z.object({ postgres_address: z.string(), token: z.string().optional() }) });
 
 export const postgres: Feature<AgentContext, typeof sections> = {

@@ -1,4 +1,8 @@
-/** Connects the listener for PostgreSQL's clients to the agent. */
+/**
+ * Opens the listener for PostgreSQL clients, and builds the `PostgresAgent` adapter through which the protocol code in
+ * `wire/` uses the agent. A client's password is checked as a bearer token, and its queries run in a pool of child
+ * processes.
+ */
 import type { Daemon, ListenerAccess, ListenerAuth } from "@patina/daemon";
 import { newBytes } from "@patina/system";
 import { defaultPostgresLimits as limits, type PostgresAgent } from "./ports.js";
@@ -6,6 +10,7 @@ import { postgresConnections } from "./wire/connections.js";
 
 export type Wanted = ListenerAccess & { readonly name: string };
 
+/** Empty values for the HTTP fields that the agent's shared authentication code expects. */
 const NOT_HTTP = { method: "", url: "", host: undefined, origin: undefined, userAgent: undefined };
 const LAST_ANSWERS_MS = 200;
 

@@ -1,20 +1,29 @@
-/** What the listener needs from its agent, and its limits. */
+/**
+ * Declares `PostgresAgent`, the interface through which the PostgreSQL protocol code in `wire/` authenticates clients
+ * and runs queries. `listener.ts` implements it. This file also defines the listener's resource limits and their
+ * defaults.
+ */
 import type { Socket } from "node:net";
 import type { Asker, Held, Lease } from "@patina/api";
 import type { Statement } from "@patina/base";
 
 export interface PostgresLimits {
-  /** Callers share these. A caller that has its share gets an error at the login. */
+  /** The most open connections. They are divided between callers, and a caller over its share cannot log in. */
   readonly connectionsMax: number;
   /** A client that has not logged in by then is disconnected. */
   readonly loginMs: number;
-  /** A larger message gets an error, and ends its connection. */
+  /** A larger message gets an error, and its connection is closed. */
   readonly messageBytesMax: number;
-  /** Prepared statements of a connection, their text together, and its open portals. Further ones get an error. */
+  /** The most prepared statements per connection. Exceeding this or one of the next two limits is an error. */
   readonly statementsMax: number;
+  /** The total size of the SQL of a connection's prepared statements. */
   readonly statementBytesMax: number;
+  /** The most open portals (statements with bound parameters) per connection. */
   readonly portalsMax: number;
-  /** A result up to this size frees its reader before the client fetches it. A larger one holds it until the query's deadline. */
+  /**
+   * A result up to this size is buffered, which frees its query process before the client fetches the rows. A larger
+   * result can occupy the process until the query's deadline.
+   */
   readonly readAheadBytesMax: number;
 }
 
@@ -31,7 +40,7 @@ export const defaultPostgresLimits: PostgresLimits = {
 export interface Caller {
   readonly password: string | undefined;
   readonly socket: Socket;
-  /** Destroyed when the password is revoked or expires. */
+  /** A handle that the agent destroys to end the session when its password is revoked or expires. */
   readonly held: Held;
 }
 
@@ -44,9 +53,9 @@ export interface Rows {
 export interface PostgresAgent {
   readonly limits: PostgresLimits;
   readonly needsPassword: boolean;
-  /** False while the agent may lack any row. */
+  /** False until the agent has caught up with its cluster. Before that, any row may be missing. */
   hasCaughtUp(): boolean;
-  /** Throws the refusal. */
+  /** Authenticates a client, and throws if it may not read. */
   admit(caller: Caller): Promise<Lease>;
   /** Runs a query with `PostgresDialect`. */
   query(statement: Statement, asker: Asker): Promise<Rows>;

@@ -1,4 +1,7 @@
-/** The reader process for PostgreSQL's clients. */
+/**
+ * The entry point of the child process that runs SQL queries for PostgreSQL clients. It is the agent's usual query
+ * process, with the PostgreSQL dialect (`sql/dialect.ts`) plugged in.
+ */
 import { serveQueries } from "@patina/queries";
 import { PostgresDialect } from "./sql/dialect.js";
 

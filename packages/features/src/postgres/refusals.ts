@@ -1,11 +1,15 @@
-/** Errors of a statement, with PostgreSQL's code in their details so that it survives the way out of a reader process. */
+/**
+ * Creates the errors with which the PostgreSQL listener rejects a statement. Each is an `AppError` with PostgreSQL's
+ * error code (the SQLSTATE) in its details. In that form, the code survives the trip from the child process that runs
+ * the query to the client's session.
+ */
 import { AppError } from "@patina/base";
 
 export function refusal(state: string, cause: string, hint: string): AppError {
   return new AppError("sql-error", cause, { hint, details: { state } });
 }
 
-/** For what PostgreSQL would answer, and the listener cannot answer in the same way. */
+/** The error for SQL that is valid in PostgreSQL, but for which the listener cannot produce the same result. */
 export function unsupported(what: string, hint = "Use the SQL that ops/guide/integrate/postgres.md lists."): AppError {
   return refusal("0A000", `${what} is not supported`, hint);
 }

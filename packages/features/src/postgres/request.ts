@@ -1,4 +1,8 @@
-/** A query on its way from a session to a reader process, which takes only SQL and a list of values. */
+/**
+ * Carries a PostgreSQL client's query parameters from its session to the child process that runs the query. That
+ * process accepts only SQL and a flat list of values, but PostgreSQL's parameters also have types and formats. Those
+ * are therefore packed as JSON into the first value, and the parameters' raw bytes follow.
+ */
 import type { SqlValue, Statement } from "@patina/base";
 
 export interface Bound {
@@ -7,9 +11,9 @@ export interface Bound {
 }
 
 export interface Request {
-  /** The types of the parameters; 0 where the client has named none. */
+  /** The type ids of the parameters, with 0 where the client declared no type. */
   readonly oids: readonly number[];
-  /** Without values the query does not run, and its answer has one row for each parameter: the id of its type. */
+  /** If omitted, the query is only described, not run. The result then has one row per parameter, with its type id. */
   readonly values?: readonly Bound[];
 }
 

@@ -1,4 +1,7 @@
-/** What the listener says about itself. Clients choose their catalog queries by the version. */
+/**
+ * The fixed server settings that the PostgreSQL listener reports at login, and through SHOW and `current_setting`. The
+ * version matters, because clients such as psql choose their catalog queries by it.
+ */
 
 /** Sent to every client after its login. */
 export const ANNOUNCED: Readonly<Record<string, string>> = {

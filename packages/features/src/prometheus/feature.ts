@@ -1,4 +1,8 @@
-/** Lists machines as targets for Prometheus' `http_sd`. Manual: ops/guide/integrate/prometheus.md. */
+/**
+ * The optional feature that lets Prometheus discover machines to scrape, through its HTTP service discovery
+ * (`http_sd`). This file declares the setting and the route `/v1/discovery/prometheus`, and `targets.ts` builds the
+ * list. Manual: ops/guide/integrate/prometheus.md.
+ */
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -33,7 +37,7 @@ export const prometheus: Feature<RegionalContext, typeof sections> = {
   },
 };
 
-/** Works in steps, so that placements need not wait for 50,000 targets. */
+/** Builds the response in steps, so that app lookups are not held up while 50,000 targets are encoded. */
 async function targetsJson({ catalog, source }: FollowedCatalog, query: URLSearchParams): Promise<string> {
   const slices = new Slices();
   const port = query.has("port") ? Number(query.get("port")) : undefined;

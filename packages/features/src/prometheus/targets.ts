@@ -1,15 +1,20 @@
-/** The answer to Prometheus' `http_sd`. Prometheus keeps its last list after an error, so an error is safer than a short list. */
+/**
+ * Converts machines from the catalog (the agent's in-memory list of machines) into scrape targets with labels, for
+ * Prometheus' HTTP service discovery. If a relevant region's machines are not known, it throws rather than return a
+ * partial list. Prometheus keeps its last list after an error, whereas it would stop scraping any machine that is left
+ * out.
+ */
 import { AppError } from "@patina/base";
 import { type Catalog, defaultCatalogLimits } from "@patina/view";
 import { formatAddress, type ListedMachine, metaOf, scalarsOf, tagsOf } from "@patina/endpoints";
 
 export interface TargetQuery {
-  /** All, if empty. */
+  /** The apps to list. Here and in `regions`, an empty list selects all. */
   readonly apps: readonly string[];
   readonly regions: readonly string[];
   /** Replaces the machines' own ports. */
   readonly port: number | undefined;
-  /** Also machines that are stopped, or whose worker is down. */
+  /** Whether to include machines that are stopped, or whose worker is down. */
   readonly isAll: boolean;
   /** Whether the index lists the app in this region. */
   readonly mayHave: (region: string, app: string) => boolean;
@@ -20,7 +25,9 @@ export interface TargetGroup {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** The targets are of one moment, however slowly they are read. Throws `region-unknown`, `not-ready` and `too-many`. */
+/**
+ * The targets are a snapshot, however slowly they are consumed. Throws `region-unknown`, `not-ready` and `too-many`.
+ */
 export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Generator<TargetGroup, void, void> {
   const { apps, regions, port, isAll, mayHave } = query;
   const stranger = regions.find((region) => !catalog.regions().includes(region));
@@ -35,7 +42,8 @@ export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Genera
       .machines(app)
       .flatMap((machine) => (isAsked(machine.region) && (isAll || isTarget(machine)) ? [{ app, machine }] : [])),
   );
-  // A region that has been lost for long must not keep new machines of the others from being scraped.
+  // A long-lost region causes an error only if the list is empty. Otherwise it would keep new machines in other regions
+  // from being scraped.
   const unknown = [...catalog.regions("loading", "unknown"), ...(machines.length === 0 ? catalog.regions("lost") : [])];
   const missing = unknown.filter(
     (region) =>

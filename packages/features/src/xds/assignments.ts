@@ -1,4 +1,9 @@
-/** Follows the apps that clients subscribe to. Each update is encoded once for all clients of a region. */
+/**
+ * Maintains the endpoint lists that xDS clients (Envoy and gRPC) subscribe to; xDS calls such a list an assignment. A
+ * list depends on the requested name and on the client's region, so all clients with the same pair share one entry, and
+ * each update is encoded only once. Entries are rebuilt when their app changes in the view, the agent's cache of
+ * subscribed apps. `conversation.ts` sends them to the individual clients.
+ */
 import { AppError, asAppError, Shares } from "@patina/base";
 import type { ConsulName, EndpointRules } from "@patina/endpoints";
 import { type Cancel, type Clock, RestingApps, type Seen, type View } from "@patina/view";
@@ -9,63 +14,72 @@ import { encodeAssignment } from "./messages.js";
 import { type Readings, readingsOf } from "./readings.js";
 
 export const defaultAssignmentLimits = {
-  /** Pairs of an app and a client's region. Further subscriptions are refused with `too-many`. */
+  /** The most pairs of an app and a client region. Further subscriptions are rejected with `too-many`. */
   pairsMax: 50_000,
-  /** So many more are only for callers with fewer than `reserveShare`. Nobody is displaced: its clients would keep old lists unawares. */
+  /**
+   * Extra pairs that only callers with fewer than `reserveShare` pairs may use, so that one caller cannot lock out the
+   * rest. Existing pairs are never evicted, because their clients would keep outdated lists without knowing.
+   */
   reserve: 10_000,
   reserveShare: 1000,
 };
 
-/** The least time between two updates of one app, since a deploy changes it many times in a row. */
+/** The shortest interval between two updates of one app, because a deployment changes it many times in a row. */
 const GAP_MS = 20;
-/** An app's turn ends after this time, though the lists for some regions still wait. */
+/** How long one app's lists are rebuilt before other apps get a turn, even if some client regions are still waiting. */
 const TURN_MS = 20;
-/** A list that could not be made is tried again after this time. */
+/** A list that could not be built is retried after this time. */
 const RETRY_MS = 1000;
 /** Host names are looked up again after this time. */
 const NAMES_KEEP_MS = 5000;
 /**
- * An agent that has just started may know only some regions. A client that has a list keeps it for so long, unless this agent's is
- * complete and current sooner.
+ * An agent that has just started may know only some regions. A client that already has a list therefore keeps it for
+ * this long, or until this agent's list is complete and current.
  */
 const WARMING_MS = 15_000;
 
 export interface Subscription {
-  /** Undefined while the client is to keep what it has. */
+  /**
+   * Returns the encoded list, or undefined if the client should keep its own. `hasList` says whether it connected with
+   * one.
+   */
   readonly latest: (hasList: boolean) => Uint8Array | undefined;
   readonly end: () => void;
 }
 
+/** The shared state for one name and one client region. */
 interface Followed {
   /** The name that clients ask for. */
   readonly app: string;
-  /** The first one whose app exists counts, or else the last one. */
+  /** The possible interpretations of the name. The first whose app exists is used, or else the last. */
   readonly readings: Readings;
+  /** The clients' region. */
   readonly near: string | undefined;
   readonly listeners: Set<() => void>;
   readonly ends: Cancel[];
   readonly returns: Returns;
-  /** The last known list, which outlasts the result `unknown`. */
+  /** The last encoded list. It is kept while the app's state is `unknown`. */
   bytes: Uint8Array | undefined;
-  /** The state that `bytes` were made of. The view keeps it while only other columns change. */
+  /** The app state from which `bytes` was built. It stays the same object if only irrelevant columns change. */
   seen: Seen | undefined;
   hostNames: ReadonlySet<string>;
+  /** `awaited` while an update is waiting for new host names to resolve, and `overdue` once that wait is over. */
   names: "known" | "awaited" | "overdue";
-  /** `WARMING_MS` have passed. */
+  /** Whether `WARMING_MS` has passed since the entry was created. */
   isWarm: boolean;
-  /** Its list may replace one that a client has. */
+  /** Whether this list may replace one that a client got earlier, possibly from another agent. */
   isTrusted: boolean;
-  /** Set while its last update has failed. */
+  /** Set if the last update failed. */
   cancelRetry: Cancel | undefined;
 }
 
 export interface AssignmentParts {
   readonly view: View;
   readonly rules: EndpointRules;
-  /** At a worker. */
+  /** The worker's region. Undefined on a router. */
   readonly ownRegion?: string | undefined;
   readonly clock: Clock;
-  /** An app's list could not be made. Its clients keep what they have. */
+  /** Reports that an app's list could not be built. Its clients keep their current lists. */
   readonly onFault: (app: string, error: AppError) => void;
   readonly forOthers?: ForOthers | undefined;
   readonly limits?: typeof defaultAssignmentLimits;
@@ -75,7 +89,7 @@ export class Assignments {
   readonly #parts: AssignmentParts;
   readonly #followed = new Map<string, Followed>();
   readonly #shares = new Shares<Followed>();
-  /** By app. */
+  /** The entries that are waiting to be updated, by app. */
   readonly #outdated = new Map<string, Set<Followed>>();
   readonly #changed: RestingApps;
   readonly #hosts: HostNames;
@@ -95,7 +109,10 @@ export class Assignments {
     this.#renewNames();
   }
 
-  /** Calls the listener when `latest` may have changed. `share` names the caller. Throws `bad-request` and `too-many`. */
+  /**
+   * Calls `listener` whenever `latest` may have changed. `share` identifies the caller. Throws `bad-request` and
+   * `too-many`.
+   */
   subscribe(
     app: string,
     near: string | undefined,
@@ -155,7 +172,7 @@ export class Assignments {
     return followed;
   }
 
-  /** Watches all apps or none. Throws `bad-request` and `too-many`. */
+  /** Watches every app that a name may mean, or none if any of them fails. Throws `bad-request` and `too-many`. */
   #watch(readings: Readings, listener: () => void): Cancel[] {
     const ends: Cancel[] = [];
     try {
@@ -229,7 +246,10 @@ export class Assignments {
     for (const listener of followed.listeners) listener();
   }
 
-  /** A list without the machines of new names could move their region's traffic away. No update waits twice in a row. */
+  /**
+   * Whether an update has to wait for new host names to resolve. Sending a list without their machines could move their
+   * region's traffic elsewhere. An update never waits twice in a row.
+   */
   #awaitsNames(followed: Followed): boolean {
     if (followed.names === "awaited") return true;
     const lookups = followed.names === "overdue" ? undefined : this.#hosts.firstLookups([...followed.hostNames]);

@@ -1,6 +1,8 @@
 /**
- * One client's stream of aggregated discovery, in the variant "state of the world": what the client subscribes to, and what it still has
- * to be sent. Nothing is queued. A slow client gets the latest lists when it reads again.
+ * Holds the protocol state of one xDS client's stream: which resources the client subscribes to, and which it still has
+ * to be sent. It implements aggregated discovery (ADS) in the "state of the world" variant, where each request lists
+ * all wanted names of one type. `listener.ts` passes requests to `take`, and fetches responses from `next`. Responses
+ * are never queued, so a slow client simply gets the latest lists when it reads again.
  */
 import { AppError, asAppError } from "@patina/base";
 import type { Cancel, Clock } from "@patina/view";
@@ -8,19 +10,22 @@ import type { Assignments, Subscription } from "./assignments.js";
 import { type DiscoveryRequest, encodeCluster, encodeListener, encodeResponse, TYPE } from "./messages.js";
 import { allowedReadings } from "./readings.js";
 
-/** Names of one type. A request with more ends the stream. */
+/** The most resource names of one type. A request with more closes the stream. */
 const NAMES_MAX = 5000;
-/** Further lists go into the next response. gRPC clients take 4 MiB. */
+/** Lists beyond this size go into the next response. gRPC clients accept at most 4 MiB. */
 const RESPONSE_BYTES_MAX = 1 << 20;
-/** Of a client's id, its region and its reasons. The rest is cut. */
+/** Texts from the client, such as its id, its region and its error messages, are truncated to this length. */
 const TEXT_CHARS_MAX = 500;
-/** Names that found no room are tried again at this interval, until so many have been refused. The others come first the next time. */
+/**
+ * Subscriptions that hit a limit are retried at this interval. A round stops after `RETRY_REFUSALS_MAX` failures, and
+ * the next round starts with the names that were not tried.
+ */
 const RETRY_MS = 1000;
 const RETRY_REFUSALS_MAX = 20;
-/** These refusals would be the same at every try. */
+/** Errors that retrying cannot fix. */
 const LASTING: readonly string[] = ["bad-request", "right-missing"];
 
-/** In the order in which clients need them. Their resources depend on the name alone. */
+/** Encoders for the resource types that depend only on their name, in the order in which clients need them. */
 const FIXED = new Map<string, (name: string) => Uint8Array>([
   [TYPE.listener, encodeListener],
   [TYPE.cluster, encodeCluster],
@@ -29,20 +34,21 @@ const FIXED = new Map<string, (name: string) => Uint8Array>([
 export interface ConversationParts {
   readonly assignments: Pick<Assignments, "subscribe">;
   readonly clock: Clock;
-  /** Names the caller. */
+  /** Identifies the caller, so that limits can be divided fairly between callers. */
   readonly share: string;
   /** Throws `right-missing`. */
   readonly assertMayAsk: (app: string) => void;
-  /** `next` may have a response. */
+  /** Called when `next` may have a response to send. */
   readonly onDue: () => void;
+  /** Called when the client rejects an update (a NACK). */
   readonly onRefusal: (type: string, reason: string) => void;
-  /** The client gets no list for this name, at least for now, and keeps its other ones. */
+  /** Called when a name cannot be served, at least for now. The client's other subscriptions continue. */
   readonly onUnserved: (name: string, error: AppError) => void;
 }
 
 interface Subscribed {
   readonly subscription: Subscription;
-  /** The client had a list before this stream. */
+  /** Whether the client already had a list when it opened this stream. */
   readonly hasList: boolean;
   sent?: Uint8Array;
 }
@@ -54,17 +60,17 @@ export class Conversation {
   #near: string | undefined;
   readonly #names = new Map<string, ReadonlySet<string>>();
   readonly #subscribed = new Map<string, Subscribed>();
-  /** The names that wait for room, and whether the client had a list of each. */
+  /** The names whose subscription will be retried, each with whether the client already had a list. */
   readonly #refused = new Map<string, boolean>();
   #cancelRetry: Cancel | undefined;
   readonly #dueTypes = new Set<string>();
   readonly #dueApps = new Set<string>();
-  /** By type, the version that the client has kept when it refused an update. */
+  /** For each type whose last update the client rejected, the version that it is still using. */
   readonly #kept = new Map<string, string>();
   #responses = 0;
   readonly #epoch: string;
 
-  /** `epoch` tells this stream's versions from those of earlier ones. */
+  /** `epoch` is a unique prefix that distinguishes this stream's versions from those of earlier streams. */
   constructor(epoch: string, parts: ConversationParts) {
     this.#epoch = epoch;
     this.#parts = parts;
@@ -74,7 +80,7 @@ export class Conversation {
     return this.#kept.size > 0;
   }
 
-  /** Throws `bad-request` and `too-many`. */
+  /** Processes one request from the client. Throws `bad-request` and `too-many`. */
   take({ node, typeUrl: type, resourceNames, versionInfo, errorDetail }: DiscoveryRequest): void {
     if (type !== TYPE.assignment && !FIXED.has(type))
       throw new AppError("bad-request", `Patina has no resources of the type "${type.slice(0, TEXT_CHARS_MAX)}"`, {
@@ -97,7 +103,7 @@ export class Conversation {
     else if (before === undefined || added.length > 0) this.#dueTypes.add(type);
   }
 
-  /** Undefined if the client has everything. */
+  /** Returns the next response, or undefined if the client is up to date. */
   next(): Uint8Array | undefined {
     for (const [type, encode] of FIXED)
       if (this.#dueTypes.delete(type)) return this.#response(type, this.#named(type).map(encode));
@@ -121,7 +127,7 @@ export class Conversation {
     this.#cancelRetry?.();
   }
 
-  /** `*` asks for all resources, and Patina has none without a name. */
+  /** Returns the requested names without the wildcard `*`, because Patina serves resources only by name. */
   #named(type: string): string[] {
     return [...(this.#names.get(type) ?? [])].filter((name) => name !== "*");
   }
@@ -140,7 +146,10 @@ export class Conversation {
     }
   }
 
-  /** Returns why it could not. Clients never ask again for a name, so this side has to. */
+  /**
+   * Returns the error if subscribing fails. Clients never repeat a request for a name, so temporary failures are
+   * retried here.
+   */
   #subscribe(app: string, hasList: boolean): AppError | undefined {
     const { assignments, assertMayAsk, onDue, clock, share } = this.#parts;
     this.#refused.delete(app);

@@ -1,4 +1,8 @@
-/** Tells Envoy and gRPC clients the machines of apps, over xDS. Manual: ops/guide/integrate/xds.md. */
+/**
+ * The optional feature that pushes apps' endpoints to Envoy and gRPC clients over xDS, which is Envoy's discovery
+ * protocol. This file declares the `[xds]` configuration section and the metrics, and opens the listener if the section
+ * is present. Manual: ops/guide/integrate/xds.md.
+ */
 import { addressSchema, type Feature } from "@patina/daemon";
 import { Counter, Gauge } from "prom-client";
 import { z } from "zod";

@@ -1,8 +1,11 @@
-/** gRPC's messages on a stream of HTTP/2: a flag for compression, four bytes of length, and the message. */
+/**
+ * Implements gRPC's message framing for the xDS listener. On an HTTP/2 stream, each message is preceded by a one-byte
+ * compression flag and a four-byte length. `FrameReader` reassembles messages from the chunks in which they arrive.
+ */
 import { AppError } from "@patina/base";
 
 const HEAD_BYTES = 5;
-/** Envoy describes itself with 60 kB. A longer request ends the stream. */
+/** A longer request closes the stream. Envoy's description of itself alone takes 60 kB. */
 const MESSAGE_BYTES_MAX = 512 << 10;
 
 export function framed(message: Uint8Array): Buffer {
@@ -16,7 +19,7 @@ export class FrameReader {
   #bytes = 0;
   #needed = HEAD_BYTES;
 
-  /** Returns the messages that are now whole. Throws `bad-request` and `body-too-large`. */
+  /** Adds a chunk, and returns the messages that it completes. Throws `bad-request` and `body-too-large`. */
   take(chunk: Buffer): Buffer[] {
     this.#chunks.push(chunk);
     this.#bytes += chunk.length;
@@ -27,14 +30,14 @@ export class FrameReader {
       messages.push(rest.subarray(HEAD_BYTES, this.#needed));
       rest = rest.subarray(this.#needed);
     }
-    // Even an empty part would keep the memory of the whole.
+    // Do not keep an empty subarray, which would keep the whole buffer in memory.
     this.#chunks = rest.length === 0 ? [] : [rest];
     this.#bytes = rest.length;
     return messages;
   }
 }
 
-/** Of the first frame, as far as its beginning tells. */
+/** Returns the size of the first frame, or the size of a header if that has not fully arrived yet. */
 function frameBytes(bytes: Buffer): number {
   if (bytes.length < HEAD_BYTES) return HEAD_BYTES;
   if (bytes[0] !== 0) throw new AppError("bad-request", "the request is compressed", { hint: "Turn compression off." });

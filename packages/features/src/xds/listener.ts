@@ -1,4 +1,8 @@
-/** Serves gRPC's one method of aggregated discovery over HTTP/2, to the callers that the access rules admit. */
+/**
+ * A minimal gRPC server for xDS, the protocol through which Envoy and gRPC clients receive endpoint lists. It serves a
+ * single streaming method, aggregated discovery, directly over HTTP/2. It authenticates each stream, and connects it to
+ * a `Conversation`, which decides what to send.
+ */
 import { type IncomingHttpHeaders, performServerHandshake, type ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
@@ -17,16 +21,16 @@ import { framed, FrameReader } from "./frames.js";
 import { decodeRequest } from "./messages.js";
 
 const METHOD = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources";
-/** A client needs one. HTTP/2 refuses further ones. */
+/** The most streams on one connection. A client needs only one, and HTTP/2 rejects any beyond the limit. */
 const STREAMS_MAX = 4;
 /** A connection without a stream is closed after this time. */
 const SILENT_MS = 10_000;
-/** At the stop, clients have this long to read why their streams end. */
+/** At shutdown, clients have this long to read why their streams are closing. */
 const LAST_ANSWERS_MS = 200;
-/** Lines of the log about one stream. Further refusals and names are only counted. */
+/** The most warnings that are logged for one stream. Further problems are only counted in the metrics. */
 const WARNINGS_MAX = 10;
 const HEAD = { ":status": 200, "content-type": "application/grpc" };
-/** gRPC's statuses by those of HTTP. */
+/** Maps HTTP status codes to gRPC status codes. */
 const STATUS: Readonly<Record<number, number>> = { 400: 3, 401: 16, 403: 7, 413: 8, 429: 8 };
 const UNAVAILABLE = 14;
 
@@ -34,7 +38,7 @@ export interface XdsParts {
   readonly forOthers?: ForOthers;
   readonly auth: ListenerAuth;
   readonly view: View;
-  /** At a worker. */
+  /** The worker's region. Undefined on a router. */
   readonly ownRegion?: string | undefined;
   readonly rules: EndpointRules;
   readonly log: Daemon["log"];
@@ -91,7 +95,8 @@ async function admit(
   const request = {
     method: "POST",
     url: METHOD,
-    // Envoy sends its own name for the cluster. No page can abuse a name here, since browsers use HTTP/2 only with a valid certificate.
+    // Skip the host check, because Envoy sends its own name for the cluster as the host. A web page cannot exploit
+    // that, since browsers use HTTP/2 only with a valid certificate.
     host: undefined,
     origin: headers.origin,
     userAgent: headers["user-agent"],
@@ -179,7 +184,8 @@ function finish(stream: ServerHttp2Stream, trailers: Readonly<Record<string, str
   if (!stream.headersSent) stream.respond(HEAD, { waitForTrailers: true });
   stream.once("wantTrailers", () => {
     stream.sendTrailers(trailers);
-    setImmediate(() => stream.close()); // Node sends them in the next turn. A client that never ends its half would keep the stream.
+    // Close the stream once Node has sent the trailers, or a client that never closes its side would keep it open.
+    setImmediate(() => stream.close());
   });
   stream.resume().end();
 }

@@ -1,4 +1,9 @@
-/** Encodes a caller's list as the regions and addresses of one xDS update, within what Envoy and gRPC accept. */
+/**
+ * Converts a client's endpoint list into the localities of an xDS update. A locality is a group of addresses, usually
+ * one region, with a priority and a weight. Clients send traffic to the first priority, split it by weight, and fail
+ * over to later priorities. A region's `seats` are its capacity slots, and it gets traffic if it has any. Most rules
+ * here exist because Envoy or gRPC would otherwise reject or misread the update.
+ */
 import { isIP, SocketAddress } from "node:net";
 import { type ConsulName, type Endpoint, WEIGHTS } from "@patina/endpoints";
 import { type CallerList, callerList, type Known, type Question, type Viewpoint } from "@patina/placement";
@@ -7,16 +12,19 @@ interface Target {
   readonly ip: string;
   readonly port: number;
   readonly isHealthy: boolean;
-  /** For Envoy, which ignores the weight of a locality. */
+  /** The weight that Envoy uses. It ignores the weight of a locality. */
   readonly weight?: number;
 }
 
 export interface Locality {
   readonly region: string;
   readonly subZone?: string;
-  /** gRPC refuses gaps between priorities. */
+  /** Priorities must be consecutive from 0, or gRPC rejects the update. */
   readonly priority: number;
-  /** For gRPC, which ignores the weight of a target. Without one, it accepts the update and fails every call. */
+  /**
+   * The weight that gRPC uses; it ignores the weights of targets. If this is missing, it accepts the update but fails
+   * every call.
+   */
   readonly weight: number;
   readonly targets: readonly Target[];
 }
@@ -28,13 +36,15 @@ type Regions = readonly (readonly [region: string, targets: readonly Required<Ta
 const WHOLE = 1_000_000;
 
 interface ClientView extends Viewpoint {
-  /** The client's region. Without a known one, the agent's own order counts. */
+  /** The client's region. If it is missing or unknown, regions are ordered from this agent's point of view. */
   readonly near: string | undefined;
-  /** Clients refuse a whole update for one host name. */
+  /** Resolves a host name. Clients reject a whole update if it contains even one host name. */
   readonly addressesOf: (name: string) => readonly string[];
 }
 
-/** Undefined while nobody knows where the app runs, since an empty list fails every request. */
+/**
+ * Returns undefined while the app's endpoints are unknown, because an empty list would fail all the client's requests.
+ */
 export function localitiesOf(
   known: Known,
   client: ClientView,
@@ -47,7 +57,7 @@ export function localitiesOf(
   const taken = new Set<string>();
   const add = ({ region, host, port, weight = WEIGHTS.usual }: Endpoint, isHealthy: boolean): void => {
     const ip = port === undefined ? undefined : ipOf(host, addressesOf);
-    // gRPC refuses an address that comes twice, also in two regions.
+    // gRPC rejects an update with a duplicate address, even if it is in two different regions.
     if (ip === undefined || port === undefined || taken.has(`${ip} ${port}`)) return;
     taken.add(`${ip} ${port}`);
     const targets = byRegion.get(region) ?? [];
@@ -55,11 +65,16 @@ export function localitiesOf(
     targets.push({ ip, port, isHealthy, weight });
   };
   for (const endpoint of list.endpoints) add(endpoint, true);
-  if (byRegion.size === 0 && list.endpoints.some(({ port }) => port !== undefined)) return undefined; // No name has an address.
-  // By the share of such machines, Envoy moves a part of a region's traffic to the next one. On top of seats, it would move it twice.
+  // None of the host names has resolved, so treat the endpoints as unknown.
+  if (byRegion.size === 0 && list.endpoints.some(({ port }) => port !== undefined)) return undefined;
+  // List unreachable machines as unhealthy, so that Envoy moves part of their region's traffic to the next region. Skip
+  // this if Patina itself splits the traffic between regions, or it would be moved twice.
   const isOneRegion = list.regions.filter(({ seats }) => seats > 0).length <= 1;
-  for (const { region, silent } of isOneRegion && rules.spills !== true ? list.regions : [])
-    for (const endpoint of byRegion.has(region) ? silent : []) add(endpoint, false);
+  if (isOneRegion && rules.spills !== true) {
+    for (const { region, silent } of list.regions) {
+      if (byRegion.has(region)) for (const endpoint of silent) add(endpoint, false);
+    }
+  }
   const listed = withLostEmptied([...byRegion], list);
   if (!list.isPlain) return byShares(listed, list);
   return listed.map(([region, targets], priority) => {
@@ -74,8 +89,9 @@ function regionsOf(scope: ConsulName["scope"], { near, ownRegion, places }: Clie
 }
 
 /**
- * Clients keep their connections to listed machines, and a host that has lost power resets them at the first request after its return.
- * So a lost region gets no machines while another has passing ones. Its locality stays, or gRPC would keep it unchanged for 15 minutes.
+ * Removes a lost region's machines while another region has healthy ones. Clients keep their connections to listed
+ * machines, and a host that lost power resets those on the first request after it returns. The empty locality stays in
+ * the list, or gRPC would keep its old contents for 15 minutes.
  */
 function withLostEmptied(regions: Regions, list: CallerList): Regions {
   const inUse = new Set(list.regions.flatMap(({ region, used }) => (used.length > 0 ? region : [])));
@@ -84,8 +100,9 @@ function withLostEmptied(regions: Regions, list: CallerList): Regions {
 }
 
 /**
- * The regions with seats come first together, and the others follow one by one. Machines of one weight form a locality. No weight is 0,
- * since Envoy would refuse the whole update, and no locality is in two priorities, since gRPC for Java would mix them up.
+ * Builds weighted localities. The regions that share the traffic all get the first priority, and each other region gets
+ * a priority of its own. Within a region, the machines of one weight form a locality. No weight is 0, or Envoy would
+ * reject the whole update. No locality appears in two priorities, or gRPC for Java would mix them up.
  */
 function byShares(regions: Regions, list: CallerList): Locality[] {
   const shares = new Map(list.regions.flatMap((it) => (it.seats > 0 ? [[it.region, it.share] as const] : [])));
@@ -107,7 +124,8 @@ function byShares(regions: Regions, list: CallerList): Locality[] {
         }
         return [...groups].map(([own, group], at) => ({
           region,
-          // The usual weight keeps the region's plain name, so clients keep those connections when a canary comes or goes.
+          // Machines with the default weight get no sub-zone, so clients keep those connections when a canary comes or
+          // goes.
           ...(own !== WEIGHTS.usual && groups.size > 1 && { subZone: `weight-${own}` }),
           priority,
           weight: group.length * (group[0]?.weight ?? 1),
@@ -118,14 +136,18 @@ function byShares(regions: Regions, list: CallerList): Locality[] {
 }
 
 /**
- * gRPC for C++ and Python keeps the connections even of an emptied locality for 15 minutes. A region therefore returns under another
- * name, which gets new connections.
+ * Gives a region a new sub-zone name when it returns after being lost, which makes clients open new connections. gRPC
+ * for C++ and Python would otherwise reuse dead ones, because it keeps even an emptied locality's connections for 15
+ * minutes.
  */
 export class Returns {
   readonly #emptied = new Set<string>();
   readonly #returnedMs = new Map<string, number>();
 
-  /** Call it with each list of one app. The time keeps names from repeating at another agent, or after a restart. */
+  /**
+   * Call this with every list of one app. Names include the time, so they do not repeat on another agent or after a
+   * restart.
+   */
   named(localities: readonly Locality[], wallMs: number): Locality[] {
     return localities.map((locality) => {
       const { region, targets } = locality;
@@ -138,7 +160,10 @@ export class Returns {
   }
 }
 
-/** One address for each machine, so that all get the same share. Its text is the same for all spellings. */
+/**
+ * Returns just one address per machine, so that all get the same share. IPv6 is normalised, so duplicates can be
+ * detected.
+ */
 function ipOf(host: string, addressesOf: ClientView["addressesOf"]): string | undefined {
   const isNumeric = /^[\d.]+$|:/.test(host);
   const ips = isNumeric ? [host] : addressesOf(host);

@@ -1,4 +1,8 @@
-/** The fields of Envoy's API, version 3, that Patina reads and writes. The whole API has megabytes of definitions. */
+/**
+ * Encodes and decodes the protobuf messages of xDS version 3, through which Envoy and gRPC clients discover endpoints.
+ * Envoy's full API has megabytes of definitions, so this file declares only the fields that Patina uses, with their
+ * original field numbers.
+ */
 import { AppError, messageOf } from "@patina/base";
 import protobuf from "protobufjs";
 import type { Locality } from "./localities.js";
@@ -49,13 +53,13 @@ const ROUTER = `${ENVOY}.extensions.filters.http.router.v3.Router`;
 const [EDS, API_V3, HEALTHY, UNHEALTHY] = [3, 2, 1, 2];
 
 export interface DiscoveryRequest {
-  /** Of the last update of this type that the client has accepted, also from another server. */
+  /** The version of the last update of this type that the client accepted, possibly from another server. */
   readonly versionInfo: string;
-  /** gRPC sends it only with a stream's first request. */
+  /** The client's identity and region. gRPC sends this only with a stream's first request. */
   readonly node: { readonly id: string; readonly locality: { readonly region: string } | null } | null;
   readonly resourceNames: readonly string[];
   readonly typeUrl: string;
-  /** Why the client refuses an update. */
+  /** Set if the client is rejecting an update, with its reason. */
   readonly errorDetail: { readonly message: string } | null;
 }
 
@@ -74,7 +78,7 @@ export function encodeResponse(typeUrl: string, version: string, values: readonl
   return encode("DiscoveryResponse", { versionInfo: version, nonce: version, typeUrl, resources });
 }
 
-/** What a gRPC client asks for first. It sends all calls to the cluster of the same name. */
+/** Encodes the Listener that a gRPC client requests first. It routes all calls to the cluster of the same name. */
 export function encodeListener(name: string): Uint8Array {
   const routes = [{ match: { prefix: "/" }, route: { cluster: name } }];
   const value = encode("HttpConnectionManager", {

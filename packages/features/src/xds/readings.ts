@@ -1,10 +1,14 @@
-/** What an xDS name selects: the app of that name, or the machines that one of Consul's names stands for. */
+/**
+ * Works out what a resource name from an xDS client may refer to. A name is normally an app's name. A name such as
+ * `primary.db.service.consul` can also be read as one of Consul's DNS names, which selects an app's machines by tag or
+ * region. Each possible interpretation is called a reading, and `assignments.ts` uses the first whose app exists.
+ */
 import { appNameProblem } from "@patina/base";
 import { CONSUL_DOMAIN, type ConsulName, readConsulName } from "@patina/endpoints";
 
 export type Readings = readonly [ConsulName, ...ConsulName[]];
 
-/** The app of that very name comes first, since it had the name in earlier releases. */
+/** An app with exactly this name comes first, so that names keep the meaning that they had in earlier releases. */
 export function readingsOf(name: string): Readings {
   const whole: ConsulName = { app: name, tags: [], scope: "shared" };
   const labels = name.split(".");
@@ -12,7 +16,9 @@ export function readingsOf(name: string): Readings {
   return consul === undefined || appNameProblem(consul.app) !== undefined ? [whole] : [whole, consul];
 }
 
-/** The readings whose apps a caller may ask for. Throws as `assertMayAsk` does if there is none. */
+/**
+ * Returns the readings whose apps the caller may look up. If there are none, it rethrows the error of `assertMayAsk`.
+ */
 export function allowedReadings(name: string, assertMayAsk: (app: string) => void): Readings {
   let refusal: unknown;
   const [first, ...others] = readingsOf(name).filter(({ app }) => {

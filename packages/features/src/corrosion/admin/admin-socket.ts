@@ -1,4 +1,8 @@
-/** The frames of the admin socket: four bytes of length, big-endian, then JSON. A connection's commands are answered in order. */
+/**
+ * Implements the framing of Corrosion's admin socket, so that tools written for Corrosion can talk to a Patina agent.
+ * Each frame is a four-byte big-endian length followed by JSON. The commands of one connection are executed in order,
+ * by `commands.ts`.
+ */
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import type { CorrosionAgent } from "../ports.js";

@@ -1,4 +1,8 @@
-/** The commands of the admin socket. An answer is a list of `Log` and `Json` frames with `Success` at its end, or one `Error`. */
+/**
+ * Implements the commands of Corrosion's admin socket by presenting the agent's state in Corrosion's formats.
+ * `admin-socket.ts` calls `answerTo` for each command. A response is either a list of `Log` and `Json` frames that ends
+ * with `Success`, or a single `Error`. Commands that Patina does not support get an error that names the alternative.
+ */
 import { asAppError } from "@patina/base";
 import { asUuid, shortId } from "../ids.js";
 import type { CorrosionAgent, Peer } from "../ports.js";
@@ -7,7 +11,7 @@ type Command = (agent: CorrosionAgent, argument: unknown) => unknown[] | Promise
 
 const GROUPS = ["Ping", "Sync", "Cluster", "Actor", "Subs", "Log", "Plumtree", "Reload", "ReloadDicts"];
 const STATES = { alive: "Alive", suspect: "Suspect", dead: "Down", left: "Down" } as const;
-/** The upper ends of Corrosion's classes of round trips. */
+/** Corrosion groups members into "rings" by their round-trip time. These are the rings' upper bounds. */
 const RINGS_MS = [6, 15, 50, 100, 200];
 
 const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
@@ -21,7 +25,7 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map<string, Command>([
   ["Reload", async (agent) => (await agent.reloadSchema()).map((added) => log(agent, "info", `added ${added}`))],
 ]);
 
-/** What takes the place of the other commands, by their name or their group. */
+/** The advice given for unsupported commands, keyed by the command's name or its group. */
 const INSTEAD: ReadonlyMap<string, string> = new Map([
   [
     "Cluster SetId",
@@ -53,7 +57,7 @@ export async function answerTo(agent: CorrosionAgent, text: string): Promise<unk
   }
 }
 
-/** Rust writes an enum as its name, or as an object with one field of that name. */
+/** Decodes a Rust enum from JSON, where a variant is either its name or an object with one field of that name. */
 function variantOf(value: unknown): [name: string, content: unknown] {
   if (typeof value === "string") return [value, undefined];
   return Object.entries(value ?? {})[0] ?? ["", undefined];
@@ -79,7 +83,10 @@ async function members(agent: CorrosionAgent): Promise<unknown[]> {
   return [log(agent, "debug", "gathering members"), ...frames];
 }
 
-/** A member that was taken for dead refutes that itself, and keeps calling its seeds. So this can only report. */
+/**
+ * Only reports the number of live members. Patina needs no rejoin command, because a member that was wrongly declared
+ * dead refutes that itself, and keeps contacting its seeds.
+ */
 function rejoin(agent: CorrosionAgent): unknown[] {
   const alive = agent.peers().filter(({ state }) => state === "alive").length;
   return [log(agent, "info", `Members rejoin on their own; other members alive: ${alive}`)];
@@ -113,12 +120,12 @@ async function subscription(agent: CorrosionAgent, argument: unknown): Promise<u
   return [{ Json: found }];
 }
 
-/** Seconds since 1970, with 32 bits of fraction. */
+/** Returns the peer's start time as a Corrosion timestamp: seconds since 1970, with 32 bits of fraction. */
 function startOf({ boot }: Peer): number {
   return (boot / 1000) * 2 ** 32;
 }
 
-/** The time is year, day of the year, hour, minute, second, nanosecond, and the zone's offset. */
+/** Builds a `Log` frame. `ts` is the year, day of the year, hour, minute, second, nanosecond and time zone offset. */
 function log(agent: CorrosionAgent, level: string, msg: string): unknown {
   const at = new Date(agent.now().wallMs);
   const day = Math.floor((at.getTime() - Date.UTC(at.getUTCFullYear(), 0, 0)) / 86_400_000);

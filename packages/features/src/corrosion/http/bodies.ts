@@ -1,4 +1,8 @@
-/** Request bodies as Corrosion reads them: 2 is an integer and 2.0 a real, and a parameter is a plain value or a list of bytes. */
+/**
+ * Parses the JSON request bodies of the Corrosion-compatible HTTP API into SQL statements and parameters. It follows
+ * Corrosion's rules: `2` is an integer but `2.0` is a real, and a parameter is either a plain value or a list of bytes.
+ * Invalid bodies are rejected with Corrosion's status codes and error texts.
+ */
 import { isUtf8 } from "node:buffer";
 import { assertFewStatements, defaultApiLimits, LongNumber, parseKeepingReals } from "@patina/api";
 import { messageOf, shortened, type SqlValue, type Statement } from "@patina/base";
@@ -6,7 +10,10 @@ import { parse } from "lossless-json";
 import { Refusal } from "./exchange.js";
 import { inFull } from "./wording.js";
 
-/** The parser that words mistakes as Corrosion does takes thirty times the memory of a text, so it sees only short ones. */
+/**
+ * Invalid JSON is parsed a second time to describe the error as Corrosion would. That parser needs thirty times the
+ * text's size in memory, so it is used only up to this length.
+ */
 const EXPLAINED_CHARS_MAX = 256 << 10;
 
 export function parseJson(body: Buffer): unknown {
@@ -50,6 +57,7 @@ export function statementsOf(body: unknown): Statement[] {
   return body.map(statementOf);
 }
 
+/** Accepts Corrosion's three forms: `"SQL"`, `["SQL", params]`, and an object with `query` and optional parameters. */
 export function statementOf(body: unknown): Statement {
   if (typeof body === "string") return { sql: body, params: [] };
   const pair = isObject(body) ? [body["query"], body["params"] ?? body["named_params"] ?? []] : body;
@@ -79,7 +87,7 @@ function valueOf(value: unknown): SqlValue {
   throw noStatement();
 }
 
-/** Integers become `bigint` as far as SQLite has them. */
+/** Returns a `bigint` for an integer that fits SQLite's 64 bits, and otherwise a floating-point number. */
 function numberOf(digits: string): bigint | number {
   const integer = /^-?\d{1,19}$/.test(digits) ? BigInt(digits) : undefined;
   return integer !== undefined && BigInt.asIntN(64, integer) === integer ? integer : Number(digits);

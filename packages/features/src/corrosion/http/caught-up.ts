@@ -1,6 +1,7 @@
 /**
- * Tells clients that this agent has not caught up, with the header and the refusal of Patina's own API. That API does it in a
- * middleware of hono, which this listener does not use.
+ * Tells Corrosion's clients when this agent has not yet caught up with its cluster, and may therefore be missing rows.
+ * Responses then carry `patina-caught-up: false`, and requests that send `patina-caught-up: required` are rejected.
+ * Patina's own API does the same in a Hono middleware, but this listener does not use Hono.
  */
 import { AppError } from "@patina/base";
 import type { CorrosionAgent } from "../ports.js";
@@ -11,7 +12,7 @@ const HEADER = "patina-caught-up";
 
 type Listener = (request: Request, response: Response) => void;
 
-/** It comes before the check of the caller, since such an agent may not know a token yet. */
+/** Wraps a listener. The check runs before authentication, because an agent that is behind may not know a token yet. */
 export function tellingIfBehind(agent: CorrosionAgent, next: Listener): Listener {
   return (request, response) => {
     if (agent.hasCaughtUp()) return next(request, response);

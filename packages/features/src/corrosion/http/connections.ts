@@ -1,4 +1,8 @@
-/** Serves HTTP/1.1 and HTTP/2 on one port. Nothing is negotiated without TLS, so a connection's first bytes decide. */
+/**
+ * Accepts the connections of the Corrosion-compatible API, which serves HTTP/1.1 and HTTP/2 on the same port. Without
+ * TLS there is no protocol negotiation, so this file peeks at each connection's first bytes, and hands the socket to
+ * the matching server.
+ */
 import { createServer } from "node:http";
 import { createServer as createHttp2Server, type ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
@@ -7,14 +11,14 @@ import { tellingIfBehind } from "./caught-up.js";
 import { requestListener } from "./routes.js";
 import type { TableUpdates } from "./table-updates.js";
 
-/** The start of HTTP/2's preface, and of no method of HTTP/1.1. */
+/** HTTP/2's connection preface starts with these bytes, and no HTTP/1.1 method does. */
 const PREFACE = "PRI";
-/** Unsent answers of one HTTP/2 connection. Beyond that it takes no new requests. */
+/** The memory that one HTTP/2 connection may use for unsent responses before its new requests are rejected. */
 const SESSION_MEGABYTES_MAX = 128;
 
 export interface HttpConnections {
   readonly onConnection: (socket: Socket) => void;
-  /** The caller ends the sockets. */
+  /** Stops the server. The caller has to close the sockets itself. */
   readonly close: () => void;
 }
 
@@ -25,7 +29,7 @@ export function httpConnections(agent: CorrosionAgent, updates: TableUpdates): H
   const settings = { maxConcurrentStreams: streamsMax };
   const second = createHttp2Server({ settings, maxSessionMemory: SESSION_MEGABYTES_MAX }, listener);
   second.on("session", (session: ServerHttp2Session) => session.setTimeout(silentMs, () => session.close()));
-  first.emit("listening"); // Only then does it look for stalled requests.
+  first.emit("listening"); // Node.js starts checking for stalled requests only after this event.
   const onConnection = (socket: Socket): void => {
     const late = setTimeout(() => socket.destroy(), silentMs);
     const look = (): void => {

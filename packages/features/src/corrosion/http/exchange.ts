@@ -1,4 +1,8 @@
-/** One request and its answer, the same over HTTP/1.1 and HTTP/2. */
+/**
+ * Defines `Exchange`, which wraps one request to the Corrosion-compatible API and its response. Routes use it to read
+ * parameters and the body, and to send or stream the response, without caring whether the client speaks HTTP/1.1 or
+ * HTTP/2. A route rejects a request by throwing a `Refusal`.
+ */
 import { once } from "node:events";
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
@@ -23,7 +27,7 @@ export interface Response extends Writable {
 
 export const JSON_TYPE = { "content-type": "application/json" };
 
-/** A whole answer that a route throws. Without headers it is plain text. */
+/** An error that carries a complete HTTP response, with the message as its body. The default type is plain text. */
 export class Refusal extends Error {
   readonly status: number;
   readonly headers: OutgoingHttpHeaders;
@@ -39,7 +43,7 @@ export class Refusal extends Error {
   }
 }
 
-/** Corrosion sends most of these without a content type. */
+/** Builds an `{"error": …}` response. It has no content type by default, like most of Corrosion's errors. */
 export function jsonRefusal(status: number, error: string, headers: OutgoingHttpHeaders = {}): Refusal {
   return new Refusal(status, JSON.stringify({ error }), headers);
 }
@@ -50,7 +54,7 @@ export class Exchange {
   readonly caller: Caller;
   readonly path: string;
   readonly response: Response;
-  /** Aborts when the client leaves before the end of the answer. */
+  /** Aborts if the client disconnects before the response is complete. */
   readonly left: AbortSignal;
   readonly #request: Request;
   #lease: Lease | undefined;
@@ -80,7 +84,7 @@ export class Exchange {
     response.on("error", () => left.abort()).once("close", () => (response.writableEnded ? undefined : left.abort()));
   }
 
-  /** Routes run only for admitted requests. */
+  /** The authenticated caller's access for this request. It is always set before a route runs. */
   get lease(): Lease {
     return must(this.#lease, "the request was admitted");
   }
@@ -89,7 +93,7 @@ export class Exchange {
     this.#lease = lease;
   }
 
-  /** A parameter of the URL; undefined if it is not given. */
+  /** Returns a numeric URL parameter, or undefined if it is absent. */
   number(name: string, form = /^\d{1,20}$/): number | undefined {
     const text = this.#query.get(name);
     if (text === null) return undefined;
@@ -106,7 +110,7 @@ export class Exchange {
     );
   }
 
-  /** `arriving` counts the unfinished bodies of all requests. */
+  /** Reads the whole body. `arriving` is a shared counter of the bytes buffered for all unfinished request bodies. */
   async body(limits: CorrosionLimits, arriving: { bytes: number }): Promise<Buffer> {
     if (!/^application\/([\w.-]+\+)?json\s*(;|$)/i.test(this.#request.headers["content-type"] ?? "")) {
       throw new Refusal(415, "Expected request with `Content-Type: application/json`");
@@ -135,7 +139,7 @@ export class Exchange {
     this.response.end(body);
   }
 
-  /** The head of a stream is sent at once, since its first line may be long in coming. */
+  /** Starts the response. A stream's headers are flushed at once, because its first line may take a long time. */
   begin(headers: OutgoingHttpHeaders, status = 200): void {
     this.left.throwIfAborted();
     this.#request.resume();
@@ -143,7 +147,7 @@ export class Exchange {
     if (headers["content-length"] === undefined) this.response.flushHeaders?.();
   }
 
-  /** Waits until the client can take more. Throws if it has left. */
+  /** Writes part of a streamed response, and waits if the client is slow. Throws if the client has disconnected. */
   async write(text: string): Promise<void> {
     this.left.throwIfAborted();
     if (!this.response.write(text)) await once(this.response, "drain", { signal: this.left });

@@ -1,4 +1,7 @@
-/** Finds a request's route, checks its caller, and turns every failure into an answer. */
+/**
+ * The request router of the Corrosion-compatible HTTP API. It finds each request's route, checks that the caller has
+ * the required permission, and runs the handler. Any error is converted into a response in Corrosion's format.
+ */
 import { unescape } from "node:querystring";
 import { asAppError, ERRORS } from "@patina/base";
 import type { CorrosionAgent } from "../ports.js";
@@ -9,7 +12,7 @@ import { query, resubscribe, subscribe, tableStats, transact } from "./sql-route
 import type { TableUpdates } from "./table-updates.js";
 import { inFull, otherRefusal } from "./wording.js";
 
-/** `name` is the part of the path that `:name` stands for. */
+/** A route's method, required permission and handler. `name` is the path segment that matched `:name`. */
 type Route = readonly [method: string, right: "read" | "write", serve: (exchange: Exchange, name: string) => unknown];
 
 export function requestListener(
@@ -52,6 +55,6 @@ export function requestListener(
         const { status, message, headers } = thrown instanceof Refusal ? thrown : otherRefusal(thrown);
         exchange.answer(status, message, headers);
       })
-      .catch(() => response.destroy()); // The client has left, or has half an answer.
+      .catch(() => response.destroy()); // The client has disconnected, or part of the response was already sent.
   };
 }

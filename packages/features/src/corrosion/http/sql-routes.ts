@@ -1,4 +1,8 @@
-/** The routes that take SQL: transactions, queries, subscriptions and the counts of tables. */
+/**
+ * Handles the routes of the Corrosion-compatible HTTP API that run SQL: transactions, queries, subscriptions (live
+ * queries) and table row counts. `routes.ts` calls these handlers after it has authenticated the request. Each one
+ * passes the statement to the agent, and writes the result or the error in Corrosion's format.
+ */
 import type { Asker } from "@patina/api";
 import { asAppError, type Statement } from "@patina/base";
 import { realText } from "@patina/queries";
@@ -20,7 +24,7 @@ export async function transact(agent: CorrosionAgent, exchange: Exchange, body: 
   if (statements.length === 0) return answer(400, '{"error":"at least 1 statement is required"}');
   try {
     let outcome = await agent.write(statements, askerOf(exchange));
-    // A failed transaction has changed nothing, so it can run again.
+    // If SQLite rejected a double-quoted string, retry with single quotes. The failed transaction changed nothing.
     if (!outcome.ok && isAboutQuotes(outcome.error))
       outcome = await agent.write(await requoted(agent, exchange, statements), askerOf(exchange));
     if (!outcome.ok) throw outcome.error;
@@ -71,7 +75,10 @@ export async function subscribe(agent: CorrosionAgent, exchange: Exchange, body:
   });
 }
 
-/** Status 404 also answers a `from` that is gone: it makes clients subscribe anew, while they retry any other for ever. */
+/**
+ * Resumes a subscription by its id. If the position `from` is no longer available, the status is also 404, because that
+ * makes clients create a new subscription. They would retry any other status for ever.
+ */
 export async function resubscribe(agent: CorrosionAgent, exchange: Exchange, given: string): Promise<void> {
   const id = uuidOf(given);
   await follow(agent, exchange, id, (thrown) => {
@@ -137,7 +144,7 @@ function uuidOf(given: string): string {
   throw new Refusal(400, `Invalid URL: Cannot parse \`id\` with value \`${given}\`: UUID parsing failed: ${problem}`);
 }
 
-/** Texts that differ only in the amount of white space are one subscription. */
+/** Collapses the white space between tokens, so that queries that differ only in spacing share one subscription. */
 function withEvenSpaces(sql: string): string {
   const pieces: string[] = [];
   let [from, to] = [0, 0];
@@ -151,7 +158,10 @@ function withEvenSpaces(sql: string): string {
   return [...pieces, sql.slice(from, to)].join(" ");
 }
 
-/** A reader does this, since it compiles each statement several times. */
+/**
+ * Rewrites double-quoted strings with single quotes, which Patina's SQLite requires. This compiles each statement
+ * several times, so it runs in a query process instead of the main thread.
+ */
 async function requoted(
   agent: CorrosionAgent,
   exchange: Exchange,
@@ -164,6 +174,7 @@ async function requoted(
   return statements.map(({ sql, params }) => ({ sql: byText.get(sql) ?? sql, params }));
 }
 
+/** Runs a query, and returns the first column of every row. */
 async function firstCells(agent: CorrosionAgent, exchange: Exchange, statement: Statement): Promise<unknown[]> {
   const cells: unknown[] = [];
   for await (const lines of (await agent.query(statement, agent.limits.queryMs, askerOf(exchange))).batches) {

@@ -1,4 +1,8 @@
-/** `/v1/updates/:table`: the keys of a table's changed rows, from now on. There are no first rows, and no resuming. */
+/**
+ * Implements Corrosion's `/v1/updates/:table`, which streams the primary key of every row that changes in a table. A
+ * stream starts at the time of the request: unlike a subscription, it sends no initial rows and cannot be resumed.
+ * `listeners.ts` passes in the agent's change events.
+ */
 import type { ChangedRow } from "@patina/base";
 import { typedCellsText } from "@patina/queries";
 import { asUuid, shortId } from "../ids.js";
@@ -7,7 +11,7 @@ import { type Exchange, jsonRefusal, overloaded, type Response } from "./exchang
 
 export class TableUpdates {
   readonly #agent: CorrosionAgent;
-  /** By table, each client with the function that forgets it. */
+  /** For each table, the open response streams and the functions that unregister them. */
   readonly #clients = new Map<string, Map<Response, () => void>>();
   #count = 0;
 

@@ -1,10 +1,13 @@
-/** Errors in Corrosion's words, which its clients search. An error that only Patina has keeps its cause, remedy and code. */
+/**
+ * Translates Patina's errors into the status codes and texts that Corrosion would send, because Corrosion's clients
+ * match on those texts. An error with no equivalent in Corrosion keeps Patina's message, code and hint.
+ */
 import { type AppError, asAppError, shortened, type Statement } from "@patina/base";
 import { numberParameters, tokenize } from "@patina/database/threads";
 import { jsonRefusal, type Refusal } from "./exchange.js";
 
 const SEVERAL = "Multiple statements provided";
-/** Parameters are counted in the main thread. Beyond this much text, the error keeps Patina's words. */
+/** Counting parameters blocks the main thread, so for SQL longer than this the error keeps Patina's message. */
 const COUNTED_CHARS_MAX = 256 << 10;
 const PASSING: readonly AppError["code"][] = ["too-many", "not-ready", "store-busy", "member-doubled"];
 const MISTAKES: readonly AppError["code"][] = [
@@ -33,6 +36,7 @@ export function transactionProblem(
   return { status: PASSING.includes(error.code) ? 503 : 500, error: inFull(error) };
 }
 
+/** Returns the message of rusqlite, Corrosion's SQLite library, for the same error. Undefined if there is none. */
 function rusqliteWords(error: AppError, statements: readonly Statement[]): string | undefined {
   const { code, message } = error;
   if (message.includes("more than one statement")) return SEVERAL;
@@ -42,7 +46,7 @@ function rusqliteWords(error: AppError, statements: readonly Statement[]): strin
   return code === "sql-error" ? (miscount(error, statements) ?? message) : undefined;
 }
 
-/** `ifNoSelect` differs between queries and subscriptions. */
+/** Translates the error of a query or a subscription. `ifNoSelect` is the route's text for a statement that writes. */
 export function readRefusal(thrown: unknown, statement: Statement, ifNoSelect: string): Refusal {
   const error = asAppError(thrown);
   if (error.message.includes("more than one statement")) return jsonRefusal(400, SEVERAL);

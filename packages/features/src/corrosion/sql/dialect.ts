@@ -1,4 +1,8 @@
-/** Queries as Corrosion answers them. This runs in a reader process. */
+/**
+ * Makes SQL queries behave as they do in Corrosion. The dialect adds Corrosion's bookkeeping tables and SQL functions,
+ * accepts strings in double quotes, and formats result rows as Corrosion's JSON lines. It runs in the child process
+ * that executes queries for Corrosion's clients (`corrosion-reader.worker.ts`).
+ */
 import { Ranges, type SqlValue, type Statement } from "@patina/base";
 import { addJsonContains, typedCellsText } from "@patina/queries";
 import { Database } from "@patina/sqlite";
@@ -6,7 +10,10 @@ import { assertReadStatement, bindable, isWord, tokenize } from "@patina/databas
 import { shortId } from "../ids.js";
 import { REQUOTE, withSingleQuotes } from "./double-quotes.js";
 
-/** Uncloud compares these between hosts to learn when a new one has caught up. */
+/**
+ * Views that imitate Corrosion's replication tables. Uncloud, a client of Corrosion, compares them between hosts to
+ * find out when a new host has caught up.
+ */
 const BOOKKEEPING = `
   CREATE TEMP VIEW crsql_db_versions AS
     SELECT patina_actor(origin) AS site_id, head AS db_version FROM _patina_origins WHERE head > 0;
@@ -15,14 +22,21 @@ const BOOKKEEPING = `
     FROM _patina_origins, json_each(patina_spans(gaps));
 `;
 
-/** An empty database with the schema's tables. In the real one they are views, for which no write compiles. */
+/**
+ * An empty in-memory database with the schema's tables, in which `requote` compiles statements. The real database would
+ * not do, because its tables are views, and SQLite does not compile writes to a view.
+ */
 let scratch: { readonly schemaSql: string; readonly db: Database } | undefined;
 
-/** Read before the query: a function cannot use the connection that calls it, and an argument would let callers run any SQL. */
+/**
+ * The current schema, which `start` loads for `requote`. A SQL function cannot query the connection that is calling it,
+ * and taking the schema as an argument would let clients execute arbitrary SQL.
+ */
 let schemaSql = "";
 
+/** Rewrites a statement's double-quoted strings. The agent calls this through SQL for writes and subscriptions. */
 function requote(sql: string): string {
-  // Some statements, such as PRAGMA, act while they are compiled.
+  // Leave other statements alone, because some, such as PRAGMA, take effect as soon as they are compiled.
   if (!isWord(tokenize(sql)[0], "SELECT", "VALUES", "WITH", "INSERT", "REPLACE", "UPDATE", "DELETE")) return sql;
   if (scratch?.schemaSql !== schemaSql) {
     scratch?.db.close();

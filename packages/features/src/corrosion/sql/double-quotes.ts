@@ -1,12 +1,14 @@
 /**
- * Corrosion's SQLite takes "text" for a string wherever no column has that name, and Patina's is built without that rule. One statement
- * may use the same word both ways, so SQLite itself decides for each place.
+ * Rewrites double-quoted strings in the SQL of Corrosion's clients, so that `WHERE app = "web"` becomes `WHERE app =
+ * 'web'`. Corrosion's SQLite treats "text" as a string wherever no column has that name, but Patina's SQLite is built
+ * without that rule. One statement may use the same word as both a column and a string, so each occurrence is decided
+ * by letting SQLite compile the statement.
  */
 import { messageOf } from "@patina/base";
 import { type Token, tokenize } from "@patina/database/threads";
 import type { Database } from "@patina/sqlite";
 
-/** The SQL function of the dialect that does this for statements that run elsewhere. */
+/** The name of the SQL function that does this rewrite for statements that run outside the query process. */
 export const REQUOTE = "patina_requote";
 
 const UNKNOWN_NAME = /^no such column: "(.*)" - should this be a string literal in single-quotes\?$/s;
@@ -15,7 +17,7 @@ export function isAboutQuotes(thrown: unknown): boolean {
   return UNKNOWN_NAME.test(messageOf(thrown));
 }
 
-/** The statement with single quotes around its strings. Other mistakes stay in it. */
+/** Returns the statement with single quotes around its strings. Any other errors are left in it. */
 export function withSingleQuotes(db: Database, sql: string): string {
   if (!sql.includes('"')) return sql;
   const quoted = tokenize(sql).filter(({ text }, i, all) => {
@@ -30,13 +32,15 @@ export function withSingleQuotes(db: Database, sql: string): string {
     }
     return text + sql.slice(at);
   };
+  // First turn every occurrence of each unknown column name into a string.
   const doubtful: Token[] = [];
   for (let name = unknownName(db, sql); name !== undefined; name = unknownName(db, rewritten())) {
     const places = quoted.filter((token) => token.value === name && !strings.has(token));
-    if (places.length === 0) break; // The word is in a view.
+    if (places.length === 0) break; // The unknown name comes from a view, not from this statement.
     for (const token of places) strings.add(token);
     if (places.length > 1) doubtful.push(...places);
   }
+  // If a word occurs several times, some occurrences may be columns. Restore each one that compiles as a column.
   for (const token of doubtful) {
     strings.delete(token);
     if (unknownName(db, rewritten()) !== undefined) strings.add(token);

@@ -1,4 +1,7 @@
-/** An app's past: its changes over time, and its machines at a chosen moment. */
+/**
+ * The History panel of the dashboard's app view. It charts and lists the changes to an app's machines over a chosen
+ * period. With a slider, the user can also see which machines the app had at an earlier moment.
+ */
 import { changeText, type HistoryChange, type HistoryEnd, type PastMachines } from "@patina/endpoints";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -100,10 +103,12 @@ function Changes({ changes }: { changes: readonly HistoryChange[] }): JSX.Elemen
   );
 }
 
+/** Formats a change as "old → new", or as a single value if it did not change. */
 function transition(...values: readonly (string | null | undefined)[]): string {
   return [...new Set(values)].filter(Boolean).join(" → ");
 }
 
+/** Describes how complete the history is: when it begins, and which regions have gaps or did not respond. */
 function coverage(end: HistoryEnd | undefined): string {
   if (end === undefined) return "Loading.";
   const since = end.regions

@@ -1,4 +1,7 @@
-/** Apps with their health, the worst first, a page at a time. The router searches, so the list may have a million apps. */
+/**
+ * The dashboard's list of apps with their health, worst first. It appears on the fleet view and in search results.
+ * Searching, filtering and paging all happen on the router, so the list works even for a million apps.
+ */
 import { causeText } from "@patina/health";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
@@ -11,7 +14,7 @@ import { APP_TONES } from "./tones.js";
 
 const APPS_PER_PAGE = 24;
 const REGIONS_SHOWN = 3;
-/** A search walks the router's whole map, so a larger map is searched less often. */
+/** A search scans all of the router's apps, so its results are refreshed less often in a large fleet. */
 const EVERY_MS = { usual: 2000, large: 30_000 };
 const LARGE_APPS = 10_000;
 const FILTERS = { All: null, Unhealthy: "unhealthy", Down: "down" } as const;
@@ -19,6 +22,7 @@ const FILTERS = { All: null, Unhealthy: "unhealthy", Down: "down" } as const;
 export function AppList({ text, fleet }: { text: string; fleet: FleetOverview }): JSX.Element {
   const address = useAddress();
   const health = address.searchParams.get("health");
+  // The cursors of the pages visited so far, so that "Previous" can go back.
   const [starts, setStarts] = useState<readonly string[]>([]);
   useEffect(() => setStarts([]), [text, health]);
   const query = new URLSearchParams({ limit: String(APPS_PER_PAGE), after: starts.at(-1) ?? "", contains: text });

@@ -1,4 +1,7 @@
-/** Where an app's traffic goes from each region, and why. */
+/**
+ * The "Traffic split" panel of the dashboard's app view. For clients in each region, it shows which regions receive
+ * their traffic. Selecting a client region shows the reason for each destination's share.
+ */
 import type { Answer, API } from "@patina/contract";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -8,14 +11,14 @@ import { Panel, Table } from "./parts.js";
 type Shares = Answer<typeof API.getShares>;
 
 const EVERY_MS = 2000;
-/** Each row asks the router by itself. */
+/** How many client regions are shown at first. It is small because each row polls the router separately. */
 const CALLERS_FIRST = 6;
 
 const percent = (share: number): string => `${Number((100 * share).toPrecision(3))} %`;
 const pathOf = (app: string, near: string): string =>
   `/v1/apps/${encodeURIComponent(app)}/shares?near=${encodeURIComponent(near)}`;
 
-/** The machine counts of `unreachable` regions are only the last known ones. */
+/** `callers` are the client regions. Counts for `unreachable` regions may be outdated, so they are shown as unknown. */
 export function AppShares(props: {
   app: string;
   callers: readonly string[];

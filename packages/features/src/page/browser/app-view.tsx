@@ -1,4 +1,8 @@
-/** An app: where does it run, and who says so? */
+/**
+ * The dashboard's view of one app. It shows a headline with the app's health, a card for each of its regions, its
+ * traffic split, its history and its machines. The machines come from `/placement`, and the health verdict from
+ * `/v1/overview/apps`. Each card also says where its data came from and how old it is.
+ */
 import type { PlacedRegion, Placement } from "@patina/client";
 import { failedCheck, isFailing, REASON_TEXTS, reasonFor, type RegionMachines } from "@patina/endpoints";
 import { type AppPlace, causeText, explainCommand } from "@patina/health";
@@ -23,7 +27,7 @@ interface Machine {
   readonly cells: readonly [id: string, region: string, worker: string, address: string];
   readonly tone: Tone;
   readonly word: string;
-  /** Why it gets no traffic. */
+  /** Why the machine gets no traffic. */
   readonly why?: string | undefined;
 }
 
@@ -136,6 +140,7 @@ function RegionCard({
   const meant = machinesIn(of).filter(({ tone }) => tone !== "idle");
   const passing = <Share part={meant.filter(({ tone }) => tone !== "bad").length} whole={meant.length} />;
   const isLive = source === "region";
+  const healthy = meant.length === 0 ? "none started" : passing;
   const standing = standingIn(of, meant, place);
   return (
     <section class={`panel card ${standing.tone}`}>
@@ -150,7 +155,7 @@ function RegionCard({
       <Facts
         kind="facts"
         facts={[
-          ["Healthy machines", isLive ? (meant.length === 0 ? "none started" : passing) : "unknown"],
+          ["Healthy machines", isLive ? healthy : "unknown"],
           serverOf(fleet) === "worker"
             ? ["Class", of.class ?? "unknown"]
             : [
@@ -169,7 +174,7 @@ function RegionCard({
   );
 }
 
-/** `meant` are the machines that should serve traffic. */
+/** Returns the badge for the app in one region. `expected` are the machines that should be serving traffic. */
 function standingIn(
   { source }: Region,
   meant: readonly Machine[],

@@ -1,20 +1,26 @@
-/** Keeps a view's data current. After an error the last data stays, and grows older. */
+/**
+ * The Preact hooks with which the dashboard's views poll the agent's API. After an error, a view keeps its last data,
+ * and can show how old that data is.
+ */
 import { useEffect, useState } from "preact/hooks";
 
 export interface Polled<T> {
   readonly data?: T;
-  /** When the data came, by the browser's monotonic clock. */
+  /** When the data arrived, by the browser's monotonic clock. */
   readonly atMs?: number;
   readonly error?: { readonly status: number; readonly text: string };
 }
 
 const TIMEOUT_MS = 25_000;
-/** A path that changes with each key or pixel is fetched only once it rests. */
+/** A changed path is fetched only after this delay, so that typing or dragging a slider does not flood the agent. */
 const SETTLE_MS = 120;
 
 const nowMs = (): number => performance.now();
 
-/** Asks again `everyMs` after each answer, unless the tab is hidden. NDJSON arrives as an array. */
+/**
+ * Fetches `path`, and again `everyMs` after each response unless the tab is hidden. NDJSON is returned as an array.
+ * `isCurrent` is false while the data still belongs to a previous path.
+ */
 export function usePolled<T>(path: string | undefined, everyMs: number): Polled<T> & { readonly isCurrent: boolean } {
   const [state, setState] = useState<Polled<T> & { readonly path?: string }>({});
   useEffect(() => {
@@ -36,7 +42,7 @@ export function usePolled<T>(path: string | undefined, everyMs: number): Polled<
   return { ...state, isCurrent: state.path === path };
 }
 
-/** Draws the caller again every second, for the ages that it shows. */
+/** Returns the time since `atMs`, and re-renders the component every second to keep it current. */
 export function useAgeMs(atMs: number | undefined): number {
   const [, setTick] = useState(0);
   useEffect(() => {

@@ -1,4 +1,7 @@
-/** Who did what in a cluster, the newest first. */
+/**
+ * The dashboard panel that lists a cluster's recent operations, newest first, with who ran each one, why, and its
+ * outcome. The fleet view uses it for the global tier, and the region view for one region.
+ */
 import type { JSX } from "preact";
 import type { ClusterReport } from "../../overview-documents.js";
 import { clock } from "../words.js";

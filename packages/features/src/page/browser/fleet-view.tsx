@@ -1,4 +1,8 @@
-/** The first view: is everything healthy, and if not, where is the problem? */
+/**
+ * The dashboard's start page, which shows whether the fleet is healthy and, if not, where the problem is. Its headline
+ * comes from the same findings as `patina status`. Below that are the key figures, a map, a card for each region, and
+ * the list of apps.
+ */
 import { backlogText, factsOfFleet, judgeFleet, uncheckedText } from "@patina/health";
 import type { JSX } from "preact";
 import type { FleetOverview, RegionOverview } from "../../overview-documents.js";
@@ -11,9 +15,10 @@ import { serverOf, standingOf, TONE_ORDER, workerCount } from "./tones.js";
 import { Verdict } from "./verdict.js";
 import { WorldMap } from "./world-map.js";
 
-/** More regions become a table. */
+/** With more regions than this, a table replaces the cards. */
 const CARDS_MAX = 9;
 
+/** `isOld` is true if the agent has stopped responding, so that `fleet` is out of date. */
 export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boolean }): JSX.Element {
   const { apps, routers } = fleet;
   const server = serverOf(fleet);
@@ -76,16 +81,21 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
   );
 }
 
-/** Of a silent region, only the last known figures are shown, and they say so. */
+/** Returns a region's key figures. Those of an unreachable region are labelled "last known". */
 export function regionFacts({ apps, heardAgeMs, report, failure, standalone }: RegionOverview): Fact[] {
   const isLive = failure === null;
   const since = (which: "ageMs" | "provedAgeMs"): string => {
     if (report === null) return "unknown";
     const ageMs = report.checkpoints?.[which];
-    return ageMs === undefined ? "off" : ageMs === null ? "not yet" : ago(ageMs + report.ageMs);
+    if (ageMs === undefined) return "off";
+    return ageMs === null ? "not yet" : ago(ageMs + report.ageMs);
   };
   const { ageMs = null, waitingMs } = report?.checkpoints ?? {};
-  const isTold = isLive && waitingMs !== undefined;
+  const backup = (): string | JSX.Element => {
+    if (ageMs === null) return since("ageMs");
+    if (isLive && waitingMs !== undefined) return backlogText(waitingMs);
+    return <small>last known: {since("ageMs")}</small>;
+  };
   const running = report && <Share part={report.workers.alive ?? 0} whole={workerCount(report)} />;
   return [
     [
@@ -94,10 +104,7 @@ export function regionFacts({ apps, heardAgeMs, report, failure, standalone }: R
     ],
     ["Apps", isLive ? number(apps) : <small>last known: {number(apps)}</small>],
     ...(standalone ? [] : [["Heartbeat", ago(heardAgeMs)] satisfies Fact]),
-    [
-      "Backup",
-      ageMs === null ? since("ageMs") : isTold ? backlogText(waitingMs) : <small>last known: {since("ageMs")}</small>,
-    ],
+    ["Backup", backup()],
     ["Restore tested", since("provedAgeMs")],
   ];
 }

@@ -1,4 +1,8 @@
-/** The frame of the page: search, the age of the data, and the view that the address names. */
+/**
+ * The entry point of the dashboard, a single-page Preact app that runs in the browser. It draws the header with the
+ * search box, polls the fleet's overview every second, and warns if that data gets old. It then renders the view that
+ * the URL selects.
+ */
 import { type JSX, render } from "preact";
 import type { FleetOverview } from "../../overview-documents.js";
 import { duration } from "../words.js";
@@ -98,12 +102,9 @@ function View(props: {
   if (kind === "timeline") return <TimelineView since={query.get("since")} />;
   if (kind !== "") return <Headline tone="idle" title="Page not found" />;
   if (text === "" && health === null) return <FleetView fleet={fleet} isOld={isOld} />;
-  const filtered =
-    health === "down"
-      ? "Apps that are down"
-      : health === "emptied"
-        ? "Apps that recently lost their last endpoint"
-        : "Unhealthy apps";
+  let filtered = "Unhealthy apps";
+  if (health === "down") filtered = "Apps that are down";
+  if (health === "emptied") filtered = "Apps that recently lost their last endpoint";
   return (
     <>
       <Headline tone="idle" title={text === "" ? filtered : `Search results for “${text}”`} />

@@ -1,10 +1,13 @@
-/** Gives every view a real address, and the page its keyboard shortcuts. */
+/**
+ * Client-side routing and keyboard shortcuts for the dashboard. Every view has a real URL under `/ui/`, so that it can
+ * be bookmarked and shared, but moving between views does not reload the page.
+ */
 import { useEffect, useState } from "preact/hooks";
 
 export const FLEET = "/ui/";
 export const TIMELINE = "/ui/timeline";
 const MANUAL = "/ui/manual/";
-/** For a path such as `ops/runbooks/lost-node.md`. */
+/** Returns the URL of a manual page, given its repository path, such as `ops/runbooks/lost-node.md`. */
 export const manualPath = (page: string): string => page.replace(/^ops\//, MANUAL).replace(".md", ".html");
 export const appPath = (app: string): string => `/ui/apps/${encodeURIComponent(app)}`;
 export const regionPath = (region: string): string => `/ui/regions/${encodeURIComponent(region)}`;
@@ -26,7 +29,7 @@ export function useAddress(): URL {
   return new URL(address);
 }
 
-/** Links within the page change the view without a load. The focus moves as after one, for screen readers. */
+/** Handles a click on an internal link without reloading. For screen readers, the focus moves as after a page load. */
 export function followLink(event: MouseEvent): void {
   const address = (event.target as Element).closest("a")?.getAttribute("href");
   if (address?.startsWith(FLEET) !== true || event.metaKey || event.ctrlKey || event.shiftKey) return;

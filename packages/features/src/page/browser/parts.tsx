@@ -1,4 +1,8 @@
-/** Building blocks of all views. A state always has a word and a shape besides its colour. */
+/**
+ * The small components that all views of the dashboard share, such as badges, panels, tables and charts. A `tone`
+ * selects the colour of a state. For accessibility, a state is always shown with a label and a shape as well as a
+ * colour.
+ */
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { number } from "../words.js";
@@ -20,7 +24,7 @@ export function Badge({ tone, word }: { tone: Tone; word: string }): JSX.Element
   );
 }
 
-/** Screen readers announce a new title, but not the ticking ages below it. */
+/** A view's heading. Screen readers announce a changed title, but not the constantly changing ages below it. */
 export function Headline({ tone, title, children }: { tone: Tone; title: string } & Children): JSX.Element {
   useEffect(() => void (document.title = `${title} · Patina`), [title]);
   return (
@@ -34,6 +38,7 @@ export function Headline({ tone, title, children }: { tone: Tone; title: string 
   );
 }
 
+/** Shown instead of a view while its data is loading or cannot be fetched. */
 export function Waiting({ error }: Polled<unknown>): JSX.Element {
   if (error === undefined) return <Headline tone="idle" title="Loading" />;
   if (error.status !== 401)
@@ -78,7 +83,7 @@ export function Facts({ kind, facts }: { kind: "figures" | "facts"; facts: reado
   );
 }
 
-/** With `isOpen`, the whole is only partly known. */
+/** Shows "3 of 5". If `isOpen` is set, the total is only a lower bound, and it shows "3 of over 5". */
 export function Share({ part, whole, isOpen = false }: { part: number; whole: number; isOpen?: boolean }): JSX.Element {
   return (
     <>
@@ -129,7 +134,7 @@ export function Table<T>(props: {
   );
 }
 
-/** A picture of what a table beside it lists. */
+/** A grid with one coloured square per item. A table next to it should list the same items in text. */
 export function Tiles({
   label,
   tiles,

@@ -1,4 +1,7 @@
-/** A region: do all its workers run, and have the same state? */
+/**
+ * The dashboard's view of one region, which shows whether all its workers are running and their replicas agree. It has
+ * the region's findings and key figures, a searchable grid of workers, a chart of changed rows, and recent events.
+ */
 import { workerOf } from "@patina/health";
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
@@ -65,7 +68,7 @@ export function RegionView({ region }: { region: string }): JSX.Element {
 function Workers(props: { region: string; tiles: NonNullable<ClusterReport["tiles"]>; isOld: boolean }): JSX.Element {
   const { region, tiles, isOld } = props;
   const [text, setText] = useState("");
-  // 5,000 tiles are drawn again only when one of them changes.
+  // A region may have 5,000 workers, so redraw the tiles only when one of them changes.
   const drawn = useMemo(() => {
     const workers = tiles
       .filter(([name]) => name.toLowerCase().includes(text.toLowerCase()))

@@ -1,4 +1,8 @@
-/** A region's checkpoints: what can be restored, and at what cost? The page shows the command, and never runs it. */
+/**
+ * The dashboard's view of a region's checkpoints (backups). The user picks a point in time, and sees how many rows a
+ * restore would undo and how much it would download. The view shows the command to run, but never changes anything
+ * itself.
+ */
 import { backlogText, isOfBackup } from "@patina/health";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -26,7 +30,7 @@ export function TimeView({ region, overview }: { region: string; overview: Regio
   if (polled.data === undefined) return <Waiting {...polled} />;
   const { total, lastDrill } = polled.data;
   const nowMs = polled.data.nowMs + ageMs;
-  // The chosen point stays, although the list thins out as it ages.
+  // Keep the selected checkpoint in the list, even if the agent stops listing it as it gets older.
   const points = [...polled.data.points.filter(({ id }) => id !== picked?.id), ...(picked ? [picked] : [])].sort(
     (a, b) => a.atMs - b.atMs,
   );
@@ -85,7 +89,7 @@ export function TimeView({ region, overview }: { region: string; overview: Regio
   );
 }
 
-/** The scale is logarithmic, because checkpoints thin out as they age. */
+/** Draws the checkpoints on a time axis. The scale is logarithmic, because older checkpoints are sparser. */
 function Timeline(props: {
   points: readonly RestorePoint[];
   chosen: RestorePoint;
@@ -160,7 +164,7 @@ function Preview(
   );
 }
 
-/** What the region's loss would cost now. */
+/** Says whether the backup is up to date, and so whether losing the region now would lose changes. */
 function backupText(overview: RegionOverview | undefined): string {
   const waitingMs = overview?.failure === null ? overview.report?.checkpoints?.waitingMs : undefined;
   if (waitingMs === undefined) return "It is unknown whether the backup is up to date.";

@@ -1,4 +1,7 @@
-/** What has changed in the fleet: operations, outages and apps, the newest first. */
+/**
+ * The dashboard's timeline view, which lists what has recently changed in the fleet, newest first. It shows operators'
+ * actions, outages and changes to apps from `/v1/timeline`, and lets the user filter them by kind and period.
+ */
 import type { Timeline, TimelineEntry } from "@patina/endpoints";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
@@ -15,9 +18,12 @@ const FILTERS = {
   Operations: ["operation"],
   Apps: ["app"],
 } as const satisfies Record<string, readonly TimelineEntry["kind"][]>;
-/** Of each kind. */
+/** The most entries that are requested of each kind. */
 const ENTRIES_MAX = 200;
-/** Among other kinds, so many apps in a row are shown. A large deploy would otherwise push an outage off the screen. */
+/**
+ * The most consecutive app entries in the unfiltered list. A large deployment would otherwise push an outage off the
+ * screen.
+ */
 const APPS_IN_A_ROW_MAX = 5;
 const GAPS_NAMED_MAX = 3;
 const POLL_EVERY_MS = 5000;
@@ -75,7 +81,7 @@ export function TimelineView(props: { since: string | null }): JSX.Element {
   );
 }
 
-/** A number stands for so many further apps. */
+/** Shortens each long run of app entries, replacing the excess entries with their count. */
 function folded(entries: readonly TimelineEntry[]): (TimelineEntry | number)[] {
   let run = 0;
   return entries.flatMap((entry, at): (TimelineEntry | number)[] => {
@@ -96,14 +102,19 @@ function summary({ entries, more }: Timeline): string {
 
 function cellsOf(entry: TimelineEntry): (JSX.Element | string)[] {
   const { at, cluster, kind, action, subject, detail, names, outcome, by, user, reason } = entry;
-  const tone = outcome !== undefined && outcome !== "done" ? OUTCOME_TONES[outcome] : "idle";
-  const [region] = kind === "region" && names?.length === 1 ? names : kind === "worker" ? [cluster] : [];
+  let tone: "good" | "warn" | "bad" | "idle" =
+    outcome !== undefined && outcome !== "done" ? OUTCOME_TONES[outcome] : "idle";
+  if (action === "down") tone = "bad";
+  if (action === "return") tone = "good";
+  let region: string | undefined;
+  if (kind === "region" && names?.length === 1) region = names[0];
+  if (kind === "worker") region = cluster;
   const address = kind === "app" ? appPath(subject) : region && regionPath(region);
   const who = by && `by ${by.replace(/^patina:.*\//, "")}${user === undefined ? "" : ` (${user})`}`;
   return [
     clock(at),
     cluster,
-    <Badge tone={action === "down" ? "bad" : action === "return" ? "good" : tone} word={action} />,
+    <Badge tone={tone} word={action} />,
     <span class="timeline-subject" title={names?.join(", ")}>
       {address === undefined ? (
         subject

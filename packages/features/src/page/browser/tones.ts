@@ -1,4 +1,7 @@
-/** The colours and words for states. How severe a state is comes from the judge. */
+/**
+ * Maps the states of regions, workers and apps to the colours ("tones") and labels that the dashboard shows. Severities
+ * come from `@patina/health`, so the dashboard agrees with `patina status` about how serious each state is.
+ */
 import { type AppState, factsOfRegion, type Finding, judgeFleet, severityOf, type Severity } from "@patina/health";
 import type { ClusterReport, FleetOverview, RegionOverview, WorkerState } from "../../overview-documents.js";
 
@@ -15,7 +18,7 @@ export const APP_TONES: Readonly<Record<AppState, Tone>> = {
   standby: "idle",
 };
 
-/** The worst first. */
+/** The badge for each worker state. The keys are ordered worst first, and views sort by that order. */
 export const WORKER_STATES: Readonly<Record<WorkerState, { tone: Tone; word: string }>> = {
   dead: { tone: TONES[severityOf("silent-agent")], word: "down" },
   stopped: { tone: TONES[severityOf("silent-agent")], word: "stopped" },
@@ -38,7 +41,7 @@ export function regionFindings(region: RegionOverview): Finding[] {
   return judgeFleet({ clusters: [factsOfRegion(region)] });
 }
 
-/** A region is called healthy only once it has answered. */
+/** Returns a region's badge, based on its worst finding. A region is shown as healthy only once it has responded. */
 export function standingOf(region: RegionOverview): { readonly tone: Tone; readonly word: string } {
   const [worst] = regionFindings(region);
   if (worst !== undefined) return { tone: TONES[worst.severity], word: wordOf(worst) };

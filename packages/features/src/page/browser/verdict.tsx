@@ -1,4 +1,8 @@
-/** Shows the judge's findings: the effect as the headline, then the causes, each with the next command. */
+/**
+ * Displays findings, which are the problems and warnings that `patina status` also reports, at the top of a dashboard
+ * view. The effect on apps becomes the headline, and the possible causes are listed below it. Each finding comes with
+ * its next step and a link to its runbook.
+ */
 import { APPS, type Finding, GLOBAL, nextStepOf, SEVERITIES, workerOf } from "@patina/health";
 import type { ComponentChildren, JSX } from "preact";
 import { appPath, FLEET, manualPath, regionPath, workerPath } from "./navigation.js";
@@ -8,7 +12,7 @@ import { TONES } from "./tones.js";
 const SHOWN_FIRST = 4;
 const APP_FILTERS: Readonly<Record<string, string>> = { "down-apps": "down", "emptied-apps": "emptied" };
 
-/** Needs at least one finding. `here` is the view's own address, to which no finding links. */
+/** Requires at least one finding. `here` is the current view's URL, so that no finding links to the view itself. */
 export function Verdict(props: {
   findings: readonly Finding[];
   here?: string;
@@ -67,12 +71,12 @@ function placeOf({ name, cluster, subject, count }: Finding): readonly [address:
   if (subject === APPS) return [`${FLEET}?health=${APP_FILTERS[name] ?? "unhealthy"}`, "List the apps"];
   if (cluster === GLOBAL) return undefined;
   const worker = workerOf(subject);
-  // A report that names no agent has only their number as its subject.
+  // If a report names no agent, the finding's subject is a count of agents, which cannot be linked to a worker.
   const isOfWorker = subject !== cluster && count === 1 && !worker.includes(" ");
   return isOfWorker ? [workerPath(cluster, worker), `Open ${worker}`] : [regionPath(cluster), `Open ${cluster}`];
 }
 
-/** What happened, its effect on traffic, and the next step. `children` are further links. */
+/** Shows what happened, its effect on traffic, and the next step. `children` are additional links. */
 function Advice({ of, children }: { of: Finding; children: ComponentChildren }): JSX.Element {
   const { detail, impact, runbook, apps = [] } = of;
   const words = detail.split(/(, | \()/);
@@ -106,7 +110,7 @@ function Advice({ of, children }: { of: Finding; children: ComponentChildren }):
   );
 }
 
-/** Words between backticks are a command. */
+/** Joins texts into sentences, and renders anything between backticks as code. */
 function Sentences({ texts }: { texts: readonly (string | undefined)[] }): JSX.Element {
   const whole = texts.flatMap((text) => (text ? `${text.replace(/\.$/, "")}.` : [])).join(" ");
   return <>{whole.split("`").map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part))}</>;

@@ -1,4 +1,8 @@
-/** A worker: is it well, since when, and which machines does it run? */
+/**
+ * The dashboard's view of one worker. It shows the worker's state and findings, the hosts that have used its name, and
+ * its machines. In the API's report, a machine's `standing` is `passing`, `idle` (not started), or the reason why it is
+ * unhealthy. This file also has the list of workers in search results.
+ */
 import { causeText, factsOfRegion, judgeFleet, workerOf } from "@patina/health";
 import type { JSX } from "preact";
 import type { FoundWorkers, RegionOverview, WorkerReport, WorkerState } from "../../overview-documents.js";
@@ -76,7 +80,10 @@ function durationOf(host: WorkerReport["hosts"][number] | undefined): string {
 }
 
 function Machines({ machines, leftOut }: Pick<WorkerReport, "machines" | "leftOut">): JSX.Element {
-  const toneOf = (standing: string): Tone => (standing === "passing" ? "good" : standing === "idle" ? "idle" : "bad");
+  const toneOf = (health: string): Tone => {
+    if (health === "passing") return "good";
+    return health === "idle" ? "idle" : "bad";
+  };
   const rank = ({ standing }: WorkerReport["machines"][number]): number => TONE_ORDER.indexOf(toneOf(standing));
   return (
     <Panel title="Machines" aside={`${count(machines.length + leftOut, "machine")}, unhealthy first`}>
@@ -100,7 +107,7 @@ function Machines({ machines, leftOut }: Pick<WorkerReport, "machines" | "leftOu
   );
 }
 
-/** Shows nothing unless a worker's name has the text. */
+/** Lists the workers whose names contain the search text. Renders nothing if there are none. */
 export function FoundWorkerList({ text }: { text: string }): JSX.Element | null {
   const { data } = usePolled<FoundWorkers>(`/v1/overview/workers?contains=${encodeURIComponent(text)}`, 3 * EVERY_MS);
   if (data === undefined || data.workers.length === 0) return null;

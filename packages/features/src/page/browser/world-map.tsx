@@ -1,4 +1,8 @@
-/** The regions on a map. The list of regions says the same to screen readers. */
+/**
+ * The world map on the dashboard's start page, with a pin for each region that is coloured by its health. Where labels
+ * would overlap, the less healthy region keeps its label. The map is hidden from screen readers, because the list of
+ * regions has the same information.
+ */
 import type { JSX } from "preact";
 import type { RegionOverview } from "../../overview-documents.js";
 import { regionPath } from "./navigation.js";
@@ -6,9 +10,9 @@ import { standingOf, TONE_ORDER } from "./tones.js";
 
 /** The latitudes at which land.svg is cut off. */
 const [NORTH, SOUTH] = [76, -56];
-/** With more regions, only those in trouble have a label. */
+/** With more regions than this, healthy regions get no label. */
 const LABELS_MAX = 12;
-/** The room of a label, in percent of the map. */
+/** The space that a label needs, as a percentage of the map's width and height. */
 const [LABEL_WIDTH, LABEL_HEIGHT] = [9, 8];
 
 export function WorldMap({ regions }: { regions: readonly RegionOverview[] }): JSX.Element | null {

@@ -1,4 +1,9 @@
-/** Compiles calls: chooses a signature by the types of the arguments, and writes the clauses of aggregates and windows. */
+/**
+ * Compiles function calls, as part of translating a PostgreSQL query into SQLite's SQL. Most functions are looked up in
+ * `signatures.ts` by the types of their arguments, while those with special typing rules, such as `coalesce`, are
+ * handled here. This file also writes the DISTINCT, ORDER BY, FILTER and OVER clauses of aggregate and window
+ * functions.
+ */
 import { quoteName } from "@patina/database/threads";
 import { refusal, unsupported } from "../refusals.js";
 import type { Call, Sort, Window } from "../syntax/tree.js";
@@ -11,10 +16,14 @@ import { type Signature, SIGNATURES } from "./signatures.js";
 import { coerce, condition, oneOf, SCALE_MAX, settled, sqlOf, type Typed, typeOf, widens } from "./typed.js";
 import { forEachRow, isVolatile, stable } from "./volatile.js";
 
-/** SQLite takes a row out of a frame by undoing its step, which for these loses digits or cuts text in the wrong place. */
+/**
+ * When a row leaves a window frame, SQLite reverses its contribution to the aggregate. For these functions, that loses
+ * digits or cuts text in the wrong place.
+ */
 const CANNOT_UNDO = /^(sum|avg|total|median|percentile\w*|string_agg|group_concat|array_agg|jsonb?_group_\w+)$/;
+/** Matches a window frame whose start moves, so that rows leave it. */
 const MOVING_START = /^ \w+ (?!(between )?unbounded)/;
-/** The offset of lag is written twice, so each level of nesting would double the SQL. */
+/** The offset of `lag` appears twice in the generated SQL, so without a limit each level of nesting would double it. */
 const OFFSET_CHARS_MAX = 10_000;
 
 export function compileCall(call: Call, scope: Scope): Typed {
@@ -31,7 +40,7 @@ export function compileCall(call: Call, scope: Scope): Typed {
     throw refusal("42809", `${call.name} is no aggregate function`, "Leave out DISTINCT, ORDER BY, FILTER and OVER.");
   }
   const { aggregated, ...typed } = result;
-  // SQLite takes DISTINCT only with one argument.
+  // SQLite allows DISTINCT only in aggregates with one argument, so collect the values in an array and join them.
   if (call.name === "string_agg" && call.isDistinct === true) {
     const order =
       call.order?.length === 0 ? call.args.slice(0, 1).map((by) => ({ by, direction: "" })) : (call.order ?? []);
@@ -40,7 +49,7 @@ export function compileCall(call: Call, scope: Scope): Typed {
     const sql = `patina_array_to_string(nullif(nullif(${items}, '[]'), '[null]'), coalesce(${separator}, ''))`;
     return { sql, type: "text" };
   }
-  // SQLite computes the arguments of these again for each frame.
+  // SQLite re-evaluates the arguments of JSON aggregates for each frame, so they must not be random.
   if (call.over !== undefined && typed.sql.includes("json_group_"))
     stable(aggregated.join(), `in ${call.name} with OVER`);
   const isExact = /^(sum|avg)$/.test(call.name) && args.every((arg) => ["int8", "interval"].includes(typeOf(arg)));
@@ -50,7 +59,10 @@ export function compileCall(call: Call, scope: Scope): Typed {
   return { ...typed, sql: written(aggregated), ...looseAggregate(call, args, written) };
 }
 
-/** Beside a number, the greatest member is the greatest by value, and not by its text. */
+/**
+ * Carries `Typed.loose` over to an aggregate. In `max(meta ->> 'n') > 5`, the maximum must be numeric rather than
+ * textual.
+ */
 function looseAggregate(
   { name }: Call,
   [first]: readonly Typed[],
@@ -61,17 +73,20 @@ function looseAggregate(
   return { loose: "member", native: written([coerce(first, "any").sql]) };
 }
 
-/** With any EXCLUDE, SQLite computes each frame from its rows. */
+/** Adds a no-op EXCLUDE clause to a moving frame, which makes SQLite compute every frame from scratch. */
 function recomputed(over: Call["over"], scope: Scope): Call["over"] {
   const window = typeof over === "string" ? scope.windows?.find(({ name }) => isSameName(name, over))?.window : over;
   if (window === undefined || !MOVING_START.test(window.frame) || window.frame.includes("exclude")) return over;
   return { ...window, frame: `${window.frame} exclude no others` };
 }
 
-/** With `aggregated`, the SQL still has `(#)` in the place of these arguments. */
+/**
+ * A compiled call. For an aggregate, `sql` still has the placeholder `(#)`, and `aggregated` holds the arguments for
+ * it.
+ */
 type Called = Typed & { readonly aggregated?: readonly string[] };
 
-/** The functions whose types no signature can tell. */
+/** Compiles the functions whose types a fixed signature cannot express. Returns undefined for all others. */
 function ofAnyType({ name }: Call, args: readonly Typed[], { context }: Scope): Called | undefined {
   const [first, second, third] = args;
   if (/^(now|(current|transaction|statement|clock)_timestamp)$/.test(name) && first === undefined)
@@ -97,17 +112,20 @@ function ofAnyType({ name }: Call, args: readonly Typed[], { context }: Scope): 
 
 function formatted(format: Typed, values: readonly Typed[]): Typed {
   const text = format.literal ?? "%";
-  // Only SQLite's format has these letters.
+  // Only SQLite's `format` has specifiers such as `%d`, so the client must mean that function.
   if (/%[-+ #,\d.]*[dfegxXoqQc]/.test(text.replaceAll("%%", "")))
     return { sql: `printf(${[format, ...values].map((value) => settled(value).sql).join()})`, type: "text" };
   if (!/^(?:[^%]|%[s%])*$/.test(text)) throw unsupported("this format", "Give a literal with only %s, or use printf.");
   if (text.replaceAll("%%", "").split("%s").length - 1 > values.length)
     throw refusal("22023", "too few arguments for format()", "Give a value for each %s.");
-  // SQLite gives NULL in the place of an empty text.
+  // SQLite's `printf` returns NULL instead of an empty string.
   return { sql: `coalesce(printf(${[format, ...values].map(asWritten).join()}), '')`, type: "text" };
 }
 
-/** SQLite's lag sees no later rows, while its lead sees the whole partition. */
+/**
+ * SQLite's `lag` cannot see later rows, so an offset that might be negative is compiled as `lead` with the opposite
+ * sign.
+ */
 function shifted(name: string, value: Typed, count: Typed, fallback: Typed | undefined): Called {
   const offset = coerce(count, "int8").sql;
   const isPlain = /^\d+$/.test(offset);
@@ -120,12 +138,13 @@ function shifted(name: string, value: Typed, count: Typed, fallback: Typed | und
   return { ...result, aggregated };
 }
 
-/** SQLite gives the default for an offset of NULL. */
+/** Makes the default NULL if the offset is NULL. SQLite would otherwise return the default, unlike PostgreSQL. */
 function nullWith(offset: string, fallback: string): string {
   if (offset.length > OFFSET_CHARS_MAX) throw unsupported("an offset this long", "Compute it in a subquery in FROM.");
   return `iif(${stable(offset, "as an offset")} IS NULL, NULL, ${fallback})`;
 }
 
+/** Converts a value to text as `concat` and `format` do, which write booleans as `t` and `f`. */
 function asWritten(value: Typed): string {
   const { sql } = converted(value, "text");
   return value.type === "bool" ? `substr(${sql}, 1, 1)` : sql;
@@ -168,8 +187,9 @@ function signatureFor(name: string, types: readonly SqlType[]): Signature {
         return wanted === "*" || fits(type, wanted);
       });
     });
-  // With a pattern in the place of a number, substring is another function.
+  // `substring(text, 'pattern')` is PostgreSQL's regular expression variant, which is not supported.
   const isPattern = name === "substring" && types[1] === "unknown" && types.length === 2;
+  // Prefer an exact match, then implicit widening, and finally reading text as a timestamp or as JSON.
   const found =
     fitting((from, to) => from === to || from === "unknown") ??
     fitting((from, to) => to !== "any" && widens(from, to)) ??
@@ -183,7 +203,7 @@ function signatureFor(name: string, types: readonly SqlType[]): Signature {
 function clauses({ isDistinct, order = [], filter, over }: Call, args: readonly string[], scope: Scope): string {
   let sql = `(${isDistinct === true ? "DISTINCT " : ""}${args.join()}${orderSql(order, scope)})`;
   if (filter !== undefined) sql += ` FILTER (WHERE ${condition(compile(filter, scope))})`;
-  // SQLite computes aggregates with the same SQL only once, so a filter that always holds sets this one apart.
+  // SQLite computes identical aggregates only once. A unique, always true filter keeps random ones separate.
   else if (over === undefined && isVolatile(sql)) sql += ` FILTER (WHERE ${++scope.context.used.names})`;
   if (over === undefined) return sql;
   return `${sql} OVER ${typeof over === "string" ? quoteName(over) : windowSql(over, scope)}`;
@@ -200,7 +220,9 @@ function orderSql(order: readonly Sort[], scope: Scope): string {
     : ` ORDER BY ${order.map(({ by, direction }) => keySql(compile(by, scope)) + direction).join()}`;
 }
 
-/** A value to sort or group by. SQLite would take an integer for the number of a column. */
+/**
+ * Returns the SQL for a sort or group key. An integer constant gets `+ 0`, or SQLite would read it as a column number.
+ */
 export function keySql(value: Typed): string {
   assertOrdered(value.type);
   const { sql } = settled(value);

@@ -1,4 +1,8 @@
-/** Compiles `value::type` and CAST. */
+/**
+ * Compiles explicit casts (`value::type` and CAST), as part of translating a PostgreSQL query into SQLite's SQL.
+ * SQLite's own CAST follows different rules, so most casts become calls to `patina_cast`, a function from
+ * `sql/functions.ts`. Casts that cannot be given PostgreSQL's behaviour are rejected.
+ */
 import { unsupported } from "../refusals.js";
 import type { TypeName } from "../syntax/tree.js";
 import { isNumber, isTime, itemOf, type SqlType, typeNamed } from "../values/sql-types.js";
@@ -20,6 +24,7 @@ export function compileCast(value: Typed, { name, modifiers, isArray }: TypeName
   return { sql: `patina_numeric(${result.sql}, ${size}, ${scale})`, type: "numeric", scale };
 }
 
+/** Compiles `::regclass`, which turns a table's oid into its name, or its name into its oid. */
 function regclass(value: Typed): Typed {
   if (typeOf(value) === "int8")
     return { sql: `(SELECT patina_quote_ident(relname) FROM pg_class WHERE oid = ${value.sql})`, type: "text" };
@@ -33,7 +38,7 @@ export function converted(value: Typed, type: SqlType): Typed {
     const [, fraction] = /^-?\d+\.?(\d*)$/.exec(value.literal ?? "") ?? [];
     return { ...coerce(value, type), scale: fraction?.length };
   }
-  // A column may hold what its type does not allow, and a cast to text is the way to read that.
+  // A cast to the same type does nothing, except for numbers, because a SQLite column may hold values of another type.
   if (from === type && type !== "int8" && type !== "float8") return settled(value);
   if (type === "json" && from === "text")
     return { sql: `json(patina_cast(${jsonText(value.sql)}, 'text', 'json', -1))`, type };
@@ -47,7 +52,7 @@ export function converted(value: Typed, type: SqlType): Typed {
   return { sql, type, scale: scaleOf(value) };
 }
 
-/** A column may hold JSON in SQLite's binary form. */
+/** If `sql` is a column, converts it to JSON text where it holds SQLite's binary JSON format. */
 export function jsonText(sql: string): string {
   return /^patina_\d+\.(c\d+|"[^"]*")$/.test(sql) ? `iif(typeof(${sql}) = 'blob', json(${sql}), ${sql})` : sql;
 }
@@ -59,7 +64,7 @@ function isCastable(from: SqlType, to: SqlType): boolean {
   return [from, to].every((type) => isNumber(type) || type === "bool" || type === "json") && to !== "json";
 }
 
-/** Throws for a value that a client could not be given as PostgreSQL gives it. */
+/** Throws if a value of this type cannot be sent to the client in the form that PostgreSQL would use. */
 export function assertShown({ type, isElapsed }: Omit<Typed, "sql">): void {
   if (itemOf(type) !== undefined) throw unsupported("an array as a result", "Use array_to_string or string_agg.");
   if (type === "regclass") throw unsupported("a regclass as a result", "Cast it to oid.");

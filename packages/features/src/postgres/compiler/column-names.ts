@@ -1,9 +1,15 @@
-/** The name that PostgreSQL gives a column without an alias. */
+/**
+ * Chooses the name of a result column that has no alias, by PostgreSQL's rules. For example, `count(*)` is called
+ * `count`, and `1 + 1` is called `?column?`. The PostgreSQL listener needs this because clients read columns by name,
+ * and SQLite would name them differently.
+ */
 import type { Body, Expression } from "../syntax/tree.js";
 
 export function columnNameOf(node: Expression): string {
-  const fallback = node.kind === "cast" ? node.type.name : node.kind === "case" ? "case" : "?column?";
-  return ownName(node) ?? fallback;
+  const name = ownName(node);
+  if (name !== undefined) return name;
+  if (node.kind === "cast") return node.type.name;
+  return node.kind === "case" ? "case" : "?column?";
 }
 
 function ownName(node: Expression): string | undefined {

@@ -1,4 +1,8 @@
-/** Compiles comparisons, BETWEEN and IN. Both sides get one type first, since SQLite would order values by their kind. */
+/**
+ * Compiles comparisons, IS, BETWEEN and IN, as part of translating a PostgreSQL query into SQLite's SQL. All operands
+ * are first converted to a common type. Otherwise SQLite would compare them by storage class, and consider `'1'`
+ * greater than `2` because text sorts after numbers.
+ */
 import { unsupported } from "../refusals.js";
 import type { Expression, Query } from "../syntax/tree.js";
 import { itemOf, type SqlType } from "../values/sql-types.js";
@@ -6,16 +10,17 @@ import { assertWidth, type Column, compile, type Scope } from "./scope.js";
 import { bool, coerce, commonType, condition, jsonAsText, settled, type Typed, typeOf } from "./typed.js";
 import { stable } from "./volatile.js";
 
-/** As Grafana's time filter writes its ends, whichever type the column has. */
+/** The form of the bounds in Grafana's time filter. Such bounds are compared as timestamps even with a text column. */
 const INSTANT = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 
-/** JSON without keys and spaces, whose text tells whether it is equal. */
+/** JSON values without keys or formatting, which can be tested for equality by their text. */
 const JSON_SCALAR = /^("[^"\\]*"|-?[\d.]+|true|false|null|\[\]|\{\})$/;
 
 function rowOf(node: Expression, scope: Scope): Typed[] {
   return (node.kind === "row" ? node.items : [node]).map((item) => compile(item, scope));
 }
 
+/** Finds the common type for each position of the compared rows. A plain value counts as a row with one position. */
 function typesFor(rows: readonly (readonly (Typed | Column)[])[]): SqlType[] {
   const [first = []] = rows;
   for (const row of rows) assertWidth(row.length, first.length);
@@ -34,6 +39,7 @@ function rowSql(row: readonly Typed[], types: readonly SqlType[]): string {
   return sqls.length === 1 ? sqls.join() : `(${sqls.join()})`;
 }
 
+/** Compiles expressions that will be compared with each other, and returns their SQL in a common type. */
 export function comparable(nodes: readonly Expression[], scope: Scope, isEquality = false): string[] {
   const isByText = isEquality && nodes.slice(1).every((node) => node.kind === "string" && JSON_SCALAR.test(node.text));
   const rows = nodes.map((node) => rowOf(node, scope).map((value) => (isByText ? jsonAsText(value) : value)));

@@ -1,4 +1,8 @@
-/** Compiles an expression to SQLite's SQL, and finds its type. */
+/**
+ * Translates one expression of a parsed PostgreSQL query into SQLite's SQL, and infers its PostgreSQL type. This is the
+ * compiler's central switch. It handles literals, columns, parameters and CASE itself, and delegates calls, casts,
+ * comparisons and operators to the neighbouring files.
+ */
 import { refusal, unsupported } from "../refusals.js";
 import type { Case, Expression } from "../syntax/tree.js";
 import { isNumber, itemOf, type SqlType } from "../values/sql-types.js";
@@ -16,7 +20,7 @@ import { stable } from "./volatile.js";
 
 type Node<Kind> = Extract<Expression, { kind: Kind }>;
 
-/** Functions without parentheses. A column of the same name comes first. */
+/** Functions that are called without parentheses. A column with the same name takes precedence. */
 const BARE_CALL = /^(user|session_user|localtime(stamp)?|current_(user|role|schema|catalog|date|time|timestamp))$/;
 
 export function compileExpression(node: Expression, scope: Scope): Typed {
@@ -62,7 +66,7 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
     case "subquery": {
       const { sql, columns } = tableFrom(scope.context.query(node.query, scope));
       assertWidth(columns.length, 1);
-      // SQLite would take the first of several rows.
+      // `patina_single` fails if there are several rows, as PostgreSQL does. SQLite would silently take the first.
       return { type: "text", ...columns[0], sql: `(SELECT patina_single(count(*), c0) FROM (${sql}))` };
     }
     default:
@@ -86,6 +90,7 @@ function parameter(place: number, { context }: Scope): Typed {
   throw refusal("42P02", `there is no parameter $${place}`, "Send the values with the statement, numbered from $1.");
 }
 
+/** Resolves a name: as a column from the innermost query outwards, then as a select alias, then as a bare function. */
 function column({ table, name }: Node<"column">, scope: Scope): Typed {
   for (let at: Scope | undefined = scope; at !== undefined; at = at.outer) {
     const field = fieldIn(at.fields, table, name);
@@ -120,7 +125,8 @@ function binary({ operator, left, right }: Node<"binary">, scope: Scope): Typed 
   const first = compile(left, scope);
   if (operator === "and" || operator === "or")
     return bool(`${condition(first)} ${operator} ${condition(compile(right, scope))}`);
-  // Months have no fixed length, so they are known only in a literal that is added to a time.
+  // Months have no fixed length, so they are supported only in an interval literal that is added to or subtracted from
+  // a time.
   if (
     /^[-+]$/.test(operator) &&
     right.kind === "cast" &&
@@ -131,7 +137,7 @@ function binary({ operator, left, right }: Node<"binary">, scope: Scope): Typed 
     if (months !== 0) return shiftedBy(first, operator === "-" ? -months : months, `${operator}(${micros})`);
   }
   const second = compile(right, scope);
-  // In a view a member is text, also after a path.
+  // In a view, `->>` always counts as text, even if its key is a SQLite path such as `$.a`.
   return compileOperator(operator, first, scope.context.isView && operator === "->>" ? settled(second) : second);
 }
 

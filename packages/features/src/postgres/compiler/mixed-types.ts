@@ -1,6 +1,7 @@
 /**
- * SQLite's meaning for text in the place of a number, and the reverse. PostgreSQL rejects such a query, so none of its answers is changed.
- * Clients that were written for the SQL of the other listeners rely on it.
+ * Lets queries on the PostgreSQL listener use text as a number and a number as text, as SQLite does, for example in
+ * `sum(meta ->> 'cpus')`. Clients whose SQL was written for Patina's other listeners rely on this. PostgreSQL rejects
+ * such queries, so accepting them does not change the result of any valid PostgreSQL query.
  */
 import { isNumber, isTime } from "../values/sql-types.js";
 import { coerce, type Typed, typeOf } from "./typed.js";
@@ -10,19 +11,23 @@ const OF_TEXT =
 const OF_NUMBER =
   /^(sum|avg|median|abs|round|trunc|ceil|ceiling|floor|sign|sqrt|ln|log\d*|exp|pow|power|to_timestamp)$/;
 
-/** Text that is no number fails the query. SQLite would take its first digits, and so subtract two times by their years. */
+/**
+ * Treats text as a number, and fails the query if it is not one. SQLite would use the leading digits, so that
+ * subtracting two dates would silently subtract their years.
+ */
 export function asNumber(value: Typed): Typed {
   if (typeOf(value) === "text")
     return { sql: `patina_number(${coerce(value, "any").sql})`, type: "any", loose: "number" };
   return value.loose === "number" ? { ...value, type: "any" } : value;
 }
 
-/** A number or a time as it is stored, which converts to text. */
+/** Returns a number or a time as its untyped stored value, which can then be used as text. */
 export function asStored(value: Typed): Typed {
   const type = typeOf(value);
   return isNumber(type) || isTime(type) ? { sql: value.stored ?? value.sql, type: "any" } : value;
 }
 
+/** Adapts the arguments of a text or number function that was called with the other kind of value. */
 export function argumentsFor(name: string, args: readonly Typed[]): readonly Typed[] {
   const [first, ...rest] = args;
   if (first === undefined) return args;
@@ -33,7 +38,10 @@ export function argumentsFor(name: string, args: readonly Typed[]): readonly Typ
   return [name === "round" && number !== first ? coerce(number, "numeric") : number, ...rest];
 }
 
-/** A view's column that uses a member or text as a number has no type in PostgreSQL, so it shows what SQLite computes. */
+/**
+ * A view's column that uses text or a JSON member as a number has no PostgreSQL type, so it returns whatever SQLite
+ * computes.
+ */
 export function inView(value: Typed): Typed {
   return /patina_(member_value|number)\(/.test(value.sql) ? { sql: value.sql, type: "any" } : value;
 }

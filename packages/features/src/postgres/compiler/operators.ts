@@ -1,4 +1,9 @@
-/** Compiles arithmetic, concatenation and the other operators that make a value from two. */
+/**
+ * Compiles binary operators, as part of translating a PostgreSQL query into SQLite's SQL. It covers arithmetic on
+ * numbers and times, concatenation, pattern matching and JSON access; comparisons are in `comparisons.ts`. Where SQLite
+ * behaves differently, for example on overflow or division by zero, the SQL calls a `patina_` function from
+ * `sql/functions.ts` instead.
+ */
 import { refusal, unsupported } from "../refusals.js";
 import { isPath } from "../values/json.js";
 import { isNumber, isTime, type SqlType } from "../values/sql-types.js";
@@ -28,10 +33,11 @@ export function compileOperator(operator: string, left: Typed, right: Typed): Ty
     if (isPath(right.literal ?? "")) return { sql: native, type: "any", loose: "number" };
     return { sql: `patina_member_text(${json}, ${key.sql})`, type: "text", loose: "member", native };
   }
-  // SQLite's own functions would take the member for a string without json().
+  // Without json(), SQLite's JSON functions would treat the extracted member as a plain string.
   return { sql: `json(patina_member(${json}, ${key.sql}))`, type: "json" };
 }
 
+/** Gives an untyped operand of `||` a type: `bytea` if the other operand has that type, and otherwise `text`. */
 function settledBeside(value: Typed, other: Typed): Typed {
   return typeOf(value) === "unknown" && typeOf(other) === "bytea" ? coerce(value, "bytea") : settled(value);
 }
@@ -74,6 +80,7 @@ function ofNumbers(operator: string, left: Typed, right: Typed): Typed {
   };
 }
 
+/** Returns the number of decimal places in a result, or undefined if it is not known. */
 function scaleAfter(operator: string, left: number | undefined, right: number | undefined): number | undefined {
   if (left === undefined || right === undefined || operator === "/" || left + right > SCALE_MAX) return undefined;
   return operator === "*" ? left + right : Math.max(left, right);

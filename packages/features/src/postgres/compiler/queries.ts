@@ -1,4 +1,8 @@
-/** Compiles a query: WITH, VALUES, UNION and its kin, and LIMIT. */
+/**
+ * Compiles the outer structure of a PostgreSQL query into SQLite's SQL: WITH clauses, VALUES, set operations such as
+ * UNION, and LIMIT and OFFSET. Each SELECT inside it is compiled by `select.ts`. It is used for whole statements and
+ * for subqueries.
+ */
 import { foldName } from "@patina/database/threads";
 import { refusal, unsupported } from "../refusals.js";
 import type { Alias, Body, Expression, Query, Source } from "../syntax/tree.js";
@@ -36,7 +40,8 @@ export function compileQuery(query: Query, outer: Scope): Relation {
         );
       }
       named.set(foldName(alias.name), { sql, columns: renamed(table.columns, alias) });
-      // A subquery would compute it again for each row. But a recursion may have no end other than the LIMIT of its reader.
+      // Materialise a WITH query that has random values, or a subquery would recompute it for each row. The exception
+      // is a recursive query under a LIMIT, because that LIMIT may be the only thing that ends it.
       const isKept = isVolatile(table.sql) && (anchor === undefined || query.limit === undefined);
       return `${sql} AS ${isKept ? "MATERIALIZED " : ""}(${table.sql})`;
     });
@@ -51,7 +56,10 @@ export function compileQuery(query: Query, outer: Scope): Relation {
   });
 }
 
-/** SQLite needs no RECURSIVE. In PostgreSQL the name then means a table or an earlier query, so these come first. */
+/**
+ * Detects recursion without the keyword RECURSIVE, which SQLite allows. In PostgreSQL the name would then refer to a
+ * table or an earlier WITH query, so those take precedence.
+ */
 function readsItself(name: string, { body }: Query, { named, context }: Scope): boolean {
   if (body.kind !== "set" || body.right.kind !== "select" || named.has(foldName(name))) return false;
   const sources: Source[] = [...body.right.from];
@@ -59,7 +67,10 @@ function readsItself(name: string, { body }: Query, { named, context }: Scope): 
   return sources.some((it) => it.kind === "table" && isSameName(it.name, name)) && context.tableOf(name) === undefined;
 }
 
-/** The columns of a recursive query's first part. Later rounds may have more digits. */
+/**
+ * Returns the columns of a recursive query's initial part. The scale is dropped, as later rounds may add decimal
+ * places.
+ */
 function anchorOf(query: Query, scope: Scope): Column[] {
   const body = query.body.kind === "set" ? query.body.left : query.body;
   return tableFrom(compileQuery({ ...query, body, order: [] }, scope)).columns.map(({ name, type }) => ({
@@ -79,7 +90,7 @@ function pageOf({ limit, offset }: Query, scope: Scope): string {
     const value = compile(node, scope);
     const { sql } =
       value.type === "numeric" || value.type === "float8" ? converted(value, "int8") : coerce(value, "int8");
-    // SQLite has no OFFSET without a LIMIT, so its queries say LIMIT -1.
+    // Accept `LIMIT -1`, which queries written for SQLite use because it has no OFFSET without a LIMIT.
     return /^\d+$/.test(sql) || sql === `(${fallback})`
       ? sql
       : `coalesce(patina_rows(${sql}, '${clause}'), ${fallback})`;
@@ -103,7 +114,7 @@ function compileBody(body: Body, scope: Scope): Relation {
   if (body.kind === "query") return enclosed(compileQuery(body, scope));
   if (body.kind === "values") return compileValues(body.rows, scope);
   const [left, right] = deeper(scope, () => [compileBody(body.left, scope), compileBody(body.right, scope)] as const);
-  // SQLite works from left to right, also for INTERSECT.
+  // SQLite evaluates set operations from left to right, so an INTERSECT on the right needs its own subquery.
   const second = body.right.kind === "set" ? enclosed(right) : right;
   return {
     columns: commonColumns([left.columns, right.columns]),

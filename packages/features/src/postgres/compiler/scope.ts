@@ -1,4 +1,9 @@
-/** What the names in an expression can mean. */
+/**
+ * Name resolution and shared state for the compiler that translates PostgreSQL queries into SQLite's SQL. A `Scope`
+ * lists the columns, aliases and WITH queries that an expression can refer to, and links to the scope of the enclosing
+ * query. A `Context` holds what is common to the whole statement, including the counters that limit the compiler's
+ * work.
+ */
 import { foldName } from "@patina/database/threads";
 import { refusal, tooComplex } from "../refusals.js";
 import { DEPTH_MAX } from "../syntax/cursor.js";
@@ -6,19 +11,25 @@ import type { Expression, Query, Select } from "../syntax/tree.js";
 import type { SqlType } from "../values/sql-types.js";
 import type { Typed } from "./typed.js";
 
-/** An alias or a recursive query is compiled more than once, so a short text could otherwise take very long. */
+/**
+ * Limits the compiler's work. Aliases and recursive queries are compiled repeatedly, so even short SQL could take very
+ * long.
+ */
 const STEPS_MAX = 500_000;
 
 export interface Column extends Omit<Typed, "sql"> {
   readonly name: string;
-  /** Text of a view that SQLite may compute as a number, as with `->>`. */
+  /** Set for a view's text column that SQLite may compute as a number, as it does with `->>`. */
   readonly needsCast?: boolean;
 }
 
 /** A compiled query. Its columns are called c0, c1 and so on. */
 export interface Relation {
   readonly columns: readonly Column[];
-  /** The types come last, since a string or a parameter takes that of the other side of a UNION or an IN. */
+  /**
+   * Generates the SQL with the given column types. They are supplied late, because a string literal or a parameter
+   * takes its type from the other side of a UNION or an IN.
+   */
   sql(types: readonly SqlType[]): string;
 }
 
@@ -27,20 +38,23 @@ export interface Table {
   readonly columns: readonly Column[];
 }
 
+/** A column that FROM makes available to expressions. */
 export interface Field {
   readonly table: string | undefined;
   readonly name: string;
   readonly value: Typed;
-  /** A column of a USING, for which another field stands unless its table is named. */
+  /**
+   * Set for a column that a USING join has merged into another field. It can then be found only with its table's name.
+   */
   readonly isMerged?: boolean;
 }
 
-/** What is the same for a whole statement. */
+/** The state that all scopes of one statement share. */
 export interface Context {
   readonly tableOf: (name: string) => Table | undefined;
   readonly now: string;
   readonly parameters: readonly { type: SqlType }[];
-  /** In a view, a column that cannot be typed may hold anything. */
+  /** Set while inferring a view's column types. A column that cannot be compiled then gets the type `any`. */
   readonly isView: boolean;
   readonly expression: (node: Expression, scope: Scope) => Typed;
   readonly query: (node: Query, scope: Scope) => Relation;
@@ -51,12 +65,12 @@ export interface Scope {
   readonly context: Context;
   readonly outer: Scope | undefined;
   readonly fields: readonly Field[];
-  /** The queries of WITH. */
+  /** The queries defined by WITH, by name. */
   readonly named: ReadonlyMap<string, Table>;
-  /** SQLite lets the clauses after FROM use the aliases of these. */
+  /** The select list. As in SQLite, the clauses after FROM may use its aliases. */
   readonly items: Select["items"];
   readonly windows?: Select["windows"];
-  /** In WHERE or ON. */
+  /** Set while compiling a WHERE or ON condition. */
   readonly isFilter?: boolean;
 }
 
@@ -64,6 +78,7 @@ export function compile(node: Expression, scope: Scope): Typed {
   return deeper(scope, () => scope.context.expression(node, scope));
 }
 
+/** Runs one nested step of compilation, and enforces the limits on depth and on total steps. */
 export function deeper<T>({ context: { used } }: Scope, work: () => T): T {
   if (++used.steps > STEPS_MAX) throw tooComplex("is too large");
   if (used.depth >= DEPTH_MAX) throw tooComplex(`has more than ${DEPTH_MAX} levels`);
@@ -75,7 +90,7 @@ export function deeper<T>({ context: { used } }: Scope, work: () => T): T {
   }
 }
 
-/** Every table gets a name of its own, so that SQLite cannot resolve a name in another way. */
+/** Generates a unique table alias, so that SQLite cannot resolve a name differently from the compiler. */
 export function newName({ context }: Scope): string {
   return `patina_${++context.used.names}`;
 }
@@ -84,7 +99,7 @@ export function isSameName(one: string | undefined, other: string): boolean {
   return one?.length === other.length && foldName(one) === foldName(other);
 }
 
-/** The exact spelling comes first. Then case is ignored, as in SQLite's schemas. */
+/** Finds a column. An exact spelling is preferred, and otherwise case is ignored, as in SQLite's schemas. */
 export function fieldIn(fields: readonly Field[], table: string | undefined, name: string): Field | undefined {
   const alike = fields.filter((field) => {
     return (
@@ -103,7 +118,7 @@ function typesOf({ columns }: Relation): SqlType[] {
     .map((type) => (type === "unknown" ? "text" : type));
 }
 
-/** The query with the types that it has on its own. */
+/** Generates a query's SQL with its own column types, for places where nothing else dictates them. */
 export function tableFrom(relation: Relation): Table {
   const types = typesOf(relation);
   const columns = relation.columns.map(({ name, scale, isElapsed, loose }, i) => ({

@@ -1,4 +1,8 @@
-/** Compiles one SELECT: its list, its filters, its groups and its order. */
+/**
+ * Compiles a single SELECT of a PostgreSQL query into SQLite's SQL: the select list, WHERE, GROUP BY, HAVING, WINDOW
+ * and ORDER BY. `queries.ts` calls this, and `sources.ts` compiles the FROM clause. In the generated SQL, the result
+ * columns are called c0, c1 and so on.
+ */
 import { AppError } from "@patina/base";
 import { quoteName } from "@patina/database/threads";
 import { refusal, tooComplex } from "../refusals.js";
@@ -24,7 +28,7 @@ export function compileSelect(select: Select, order: readonly Sort[], outer: Sco
   for (const item of select.items) {
     if (columns.push(...outputsOf(item, scope)) > COLUMNS_MAX) throw tooComplex(`has more than ${COLUMNS_MAX} columns`);
   }
-  // SQLite runs a view itself, so only its columns matter.
+  // A view is compiled only to find its column types, because SQLite runs the view's original SQL.
   const rest = scope.context.isView ? "" : clausesOf(select, order, columns, { ...scope, items: select.items });
   return {
     columns,
@@ -61,7 +65,7 @@ function outputsOf(item: Item, scope: Scope): Output[] {
 
 function clausesOf(select: Select, order: readonly Sort[], columns: readonly Output[], scope: Scope): string {
   const key = (node: Expression): string => String(placeOf(node, columns) ?? keySql(compile(node, scope)));
-  // A name in GROUP BY means a column of the tables first, and in ORDER BY one of the result.
+  // In GROUP BY, a name prefers an input column. In ORDER BY, it prefers a result column.
   const group = (node: Expression): string => {
     const isField = node.kind === "column" && fieldIn(scope.fields, node.table, node.name) !== undefined;
     const place = isField ? undefined : placeOf(node, columns.map(jsonAsText));
@@ -69,7 +73,7 @@ function clausesOf(select: Select, order: readonly Sort[], columns: readonly Out
     stable(columns[place - 1]?.sql ?? "", "in GROUP BY");
     return String(place);
   };
-  // SQLite may turn these two into GROUP BY, which computes a key again for the result.
+  // SQLite may turn DISTINCT with ORDER BY into GROUP BY, which would evaluate a random column twice.
   if (select.isDistinct && order.length > 0) for (const { sql } of columns) stable(sql, "with DISTINCT and ORDER BY");
   const test = (node: Expression | undefined, isFilter = false): string[] =>
     node === undefined ? [] : [condition(compile(node, { ...scope, isFilter }))];
@@ -85,7 +89,7 @@ function clausesOf(select: Select, order: readonly Sort[], columns: readonly Out
     .join("");
 }
 
-/** The number of the result's column that a name or a number stands for. */
+/** Returns the position, counted from 1, of the result column that a name or a number refers to. */
 export function placeOf(node: Expression, columns: readonly Column[]): number | undefined {
   let at = -1;
   if (node.kind === "column" && node.table === undefined) {

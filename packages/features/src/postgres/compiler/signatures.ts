@@ -1,10 +1,13 @@
 /**
- * The functions that a query may call: `name(arguments) result = SQLite's SQL`. The first line that fits the arguments counts.
+ * Lists the functions that queries on the PostgreSQL listener may call, and the SQLite SQL that each one becomes. Each
+ * line has the form `name(argument types) result type = SQL`, and `calls.ts` uses the first line that fits a call's
+ * arguments. The notation is:
  *
- *   *      any type; the result `same` is that of the first argument
- *   …      the type before it, any number of times
+ *   a|b    several functions with the same signature
+ *   *      any type; the result type `same` is the type of the first argument
+ *   …      the preceding type, any number of times
  *   @      the function's name
- *   $1 $*  one argument, or all; without SQL, SQLite's function of that name gets all
+ *   $1 $*  one argument, or all; a line without SQL passes all arguments to SQLite's function of the same name
  *   (#)    the arguments of an aggregate or window function, with their clauses
  */
 import type { SqlType } from "../values/sql-types.js";
@@ -98,7 +101,7 @@ const TIMES = `
   timezone(text, timestamptz) timestamp = patina_in_utc($*)
   timezone(text, timestamp) timestamptz = patina_in_utc($*)`;
 
-/** The only database and the only role are called patina. A client may log in under any names. */
+/** The only database and the only role are both called `patina`, whatever names the client logged in with. */
 const CATALOGS = `
   version() text = patina_version()
   current_setting(text) text = patina_setting($1)
@@ -114,6 +117,7 @@ const CATALOGS = `
   format_type(int8, *) text = patina_format_type($1)
   patina_type(*, *) int8`;
 
+/** SQLite's own functions, for clients whose SQL was written for Patina's other listeners. */
 const SQLITE = `
   total(*) float8 = total(#)
   median(float8) float8 = median(#)

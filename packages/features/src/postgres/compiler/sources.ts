@@ -1,4 +1,7 @@
-/** Compiles FROM: tables, functions, subqueries and their joins. */
+/**
+ * Compiles the FROM clause of a PostgreSQL query into SQLite's SQL: tables, table functions, subqueries and joins.
+ * Besides the SQL, it returns the typed columns (`fields`) that the rest of the SELECT can refer to.
+ */
 import { foldName, quoteName } from "@patina/database/threads";
 import { refusal, unsupported } from "../refusals.js";
 import type { Alias, Call, Join, Source } from "../syntax/tree.js";
@@ -22,7 +25,7 @@ export interface From {
   readonly fields: readonly Field[];
 }
 
-/** `scope` has the fields to the left, which only a function may use. */
+/** `scope` holds the columns of the sources to the left, which only a table function may refer to. */
 function compileSource(source: Source, scope: Scope): From {
   return deeper(scope, () => {
     if (source.kind === "join") return joined(source, scope);
@@ -44,6 +47,7 @@ function compileSource(source: Source, scope: Scope): From {
   });
 }
 
+/** Gives a source a unique alias. With `isStored`, its columns have their real names instead of c0, c1 and so on. */
 function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, isStored = false): From {
   const table = newName(scope);
   const fields = columns.map(({ name, needsCast = false, ...shape }, i) => {
@@ -51,7 +55,7 @@ function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, isStored =
     const plain: Typed = needsCast
       ? { ...shape, sql: `CAST(${stored} AS TEXT)`, loose: "member", native: stored }
       : { ...shape, sql: stored, loose: isStored && shape.type === "text" ? "column" : shape.loose };
-    // Times are stored in many forms, whose text does not sort in order of time.
+    // Normalise stored times, because they come in many formats whose text does not sort chronologically.
     const value: Typed =
       isStored && isTime(shape.type) ? { ...shape, stored, sql: `patina_time(${stored}, '${shape.type}')` } : plain;
     return { table: alias.name, name: alias.columns[i] ?? name, value };
@@ -98,11 +102,8 @@ function joined({ side, on, using, ...sources }: Join, scope: Scope): From {
   const pairs = names.map((name) => [usedIn(left, name), usedIn(right, name)] as const);
   const merged = pairs.map(([one, other]): Field => {
     const either = oneOf([one.value, other.value], (sqls) => `coalesce(${sqls.join()})`);
-    return {
-      table: undefined,
-      name: one.name,
-      value: side === "full" ? either : (side === "right" ? other : one).value,
-    };
+    const preserved = side === "right" ? other : one;
+    return { table: undefined, name: one.name, value: side === "full" ? either : preserved.value };
   });
   const used = new Set(pairs.flat());
   const fields = [
@@ -130,7 +131,7 @@ function usedIn({ fields }: From, name: string): Field {
   throw refusal("42703", `column "${name}" of USING does not exist on both sides`, "Join with ON.");
 }
 
-/** In SQLite a comma binds as tightly as a join, which matters for one that keeps the rows of its right side. */
+/** In SQLite, a comma binds as tightly as JOIN. That would change a RIGHT or FULL join, so those get parentheses. */
 export function compileFrom(sources: readonly Source[], scope: Scope): From {
   const keepsRight = (source: Source): boolean =>
     source.kind === "join" && (source.side === "right" || source.side === "full" || keepsRight(source.left));

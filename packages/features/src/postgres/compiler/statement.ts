@@ -1,6 +1,7 @@
 /**
- * Compiles a client's query to SQLite's SQL with PostgreSQL's meaning. The types of its columns and parameters follow from its text and
- * from the schema alone. What cannot be given that meaning is refused.
+ * The entry point of the compiler that translates a PostgreSQL client's query into SQLite SQL with the same behaviour.
+ * The types of the result columns and the parameters are inferred from the query's text and the schema alone, without
+ * running it. A query that cannot be given PostgreSQL's behaviour is rejected.
  */
 import { AppError } from "@patina/base";
 import { parseQuery, parseView } from "../syntax/queries.js";
@@ -12,11 +13,11 @@ import { compileQuery } from "./queries.js";
 import { type Column, type Context, type Table, tableFrom } from "./scope.js";
 
 export interface Compiled extends Table {
-  /** The SQL calls them :p1, :p2 and so on. */
+  /** The types of the parameters, which are called :p1, :p2 and so on in the generated SQL. */
   readonly parameters: readonly SqlType[];
 }
 
-/** `given` are the types that the client has named for the parameters, or unknown. */
+/** `given` has the parameter types that the client declared, with `unknown` where it declared none. */
 export function compileStatement(
   sql: string,
   given: readonly SqlType[],
@@ -28,7 +29,7 @@ export function compileStatement(
   return { ...table, parameters: parameters.map(({ type }) => (type === "unknown" ? "text" : type)) };
 }
 
-/** None if the view has SQL that only SQLite reads. */
+/** Infers a view's column types. Returns an empty list if the view uses SQL that only SQLite understands. */
 export function columnsOfView(definition: string, tableOf: Context["tableOf"]): readonly Column[] {
   try {
     return compileWhole(parseView(definition), { tableOf, now: "", parameters: [], isView: true }).columns;

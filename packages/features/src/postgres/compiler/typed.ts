@@ -1,33 +1,45 @@
-/** An expression in SQLite's SQL with its type in PostgreSQL's, and the conversions that need no cast. */
+/**
+ * Defines `Typed`, the value that the PostgreSQL-to-SQLite compiler passes around: a fragment of SQLite's SQL together
+ * with its PostgreSQL type. This file also has the rules for implicit conversions, and for finding a common type of
+ * several values. The type `unknown` belongs to a literal or parameter that takes its type from its context, and `any`
+ * to a value whose type is known only at run time.
+ */
 import type { SqlValue } from "@patina/base";
 import { refusal } from "../refusals.js";
 import { isNumber, isTime, itemOf, type Shape, type SqlType } from "../values/sql-types.js";
 import { fromText } from "../values/text-forms.js";
 
 export interface Typed extends Shape {
-  /** Needs no parentheses around it. */
+  /** The SQL, which can be used as an operand without further parentheses. */
   readonly sql: string;
-  /** The text of a string; null for NULL. */
+  /** The text of a string literal, or null for the literal NULL. */
   readonly literal?: string | null;
   /** Shared by all uses of a parameter. The first use that needs a type sets it. */
   readonly parameter?: { type: SqlType };
-  /** A column of times as it is stored, which `sql` brings into one form. */
+  /** For a time column, the SQL for its raw stored value. `sql` normalises that value. */
   readonly stored?: string;
   /**
-   * May stand beside a number, with SQLite's meaning: a `column` of text, a `member` that `->>` took out of JSON, or a `number` that was
-   * computed from text and may be an integer.
+   * Set if the value may be mixed with numbers as in SQLite, although PostgreSQL would reject that. It is a text
+   * `column`, a JSON `member` extracted by `->>`, or a `number` that was computed from text and may be an integer.
    */
   readonly loose?: "column" | "member" | "number" | undefined;
-  /** A member with the type that it has in its JSON. A subquery passes on only the text. */
+  /**
+   * For a JSON member, the SQL that returns it with its JSON type instead of as text. A subquery does not pass this on.
+   */
   readonly native?: string;
-  /** An interval between two times. Others cannot be shown: PostgreSQL keeps their days apart from their hours. */
+  /**
+   * Set for an interval that is the difference of two times. Other intervals cannot be returned to clients, because
+   * PostgreSQL keeps their days and hours separate, whereas Patina has only microseconds.
+   */
   readonly isElapsed?: boolean | undefined;
 }
 
-/** A numeric with more digits after its point counts as one whose digits are unknown. */
+/** A numeric with more decimal places than this is treated as having an unknown number of them. */
 export const SCALE_MAX = 100;
 
-/** Each type converts to those after it. SQLite's queries use a boolean as a number. */
+/**
+ * Each type converts implicitly to those after it. `bool` is included because SQLite queries use booleans as numbers.
+ */
 const WIDENING: readonly (readonly SqlType[])[] = [
   ["bool", "regclass", "int8", "numeric", "float8"],
   ["date", "timestamp", "timestamptz"],
@@ -63,7 +75,9 @@ export function widens(from: SqlType, to: SqlType): boolean {
   return WIDENING.some((chain) => chain.includes(from) && chain.indexOf(from) < chain.indexOf(to));
 }
 
-/** Text converts to a time too, since SQLite's tables often keep times in columns of text. */
+/**
+ * Converts a value implicitly, or throws. Text also converts to a time, since SQLite tables often store times as text.
+ */
 export function coerce(value: Typed, type: SqlType): Typed {
   const { sql, literal, parameter } = value;
   if (parameter?.type === "unknown") parameter.type = type;
@@ -77,7 +91,7 @@ export function coerce(value: Typed, type: SqlType): Typed {
   throw refusal("42804", `a value of type ${from} stands where ${type} is needed`, `Cast it, as in value::${type}.`);
 }
 
-/** Gives text to a value that nothing else gives a type. */
+/** Gives the type `text` to a value whose type is still unknown. */
 export function settled(value: Typed): Typed {
   const type = typeOf(value);
   return coerce(value, type === "unknown" ? "text" : type);
@@ -111,9 +125,12 @@ export function commonType(values: readonly Omit<Typed, "sql">[], isComparison =
 
 const isNumeric = (value: Shape): boolean => isNumber(typeOf(value)) || typeOf(value) === "bool";
 
-/** Other text stays refused beside a number: SQLite would call it greater, whatever its digits. */
+/**
+ * Whether to compare by SQLite's rules. Text that is not `loose` may not be compared with a number, because SQLite
+ * would consider it greater whatever its digits.
+ */
 function isLooseComparison(values: readonly Omit<Typed, "sql">[]): boolean {
-  // A year or a month sorts before its days.
+  // A time can be compared with `'2026'` or `'2026-03'` as text, because such a prefix sorts before all its days.
   if (values.map(typeOf).some(isTime)) return values.some(({ literal }) => /^\d{4}(-\d\d)?$/.test(literal ?? ""));
   const texts = values.filter((value) => typeOf(value) === "text" || value.literal === "");
   return (
@@ -123,7 +140,7 @@ function isLooseComparison(values: readonly Omit<Typed, "sql">[]): boolean {
   );
 }
 
-/** As in `coalesce(cpus, 'none')`. */
+/** Whether alternative values mix text with numbers or times, as in `coalesce(cpus, 'none')`. */
 function isLooseChoice(values: readonly Omit<Typed, "sql">[]): boolean {
   const types = values.map(typeOf);
   if (types.includes("text")) return values.some(isNumeric) || types.some(isTime);
@@ -131,7 +148,7 @@ function isLooseChoice(values: readonly Omit<Typed, "sql">[]): boolean {
   return hasWord && types.some((type) => isNumber(type) || isTime(type));
 }
 
-/** What holds for a value that is any one of these. */
+/** Returns the type information for a result that may be any one of these values. */
 export function commonShape(values: readonly Omit<Typed, "sql">[]): Omit<Typed, "sql"> {
   const given = values.filter(({ literal }) => literal !== null);
   const scales = new Set(given.map(scaleOf));

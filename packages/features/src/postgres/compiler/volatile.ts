@@ -1,4 +1,8 @@
-/** Keeps SQLite from computing `random()` more or less often than PostgreSQL does. */
+/**
+ * Helps the PostgreSQL-to-SQLite compiler evaluate `random()` exactly as often as PostgreSQL would. SQLite's planner
+ * may duplicate an expression or move it out of a loop, which is harmless unless the expression is volatile (different
+ * on each call). These functions either prevent that, or reject the query.
+ */
 import { unsupported } from "../refusals.js";
 import type { Scope } from "./scope.js";
 
@@ -6,18 +10,23 @@ export function isVolatile(sql: string): boolean {
   return sql.includes("random") && /\brandom(blob)?\(/.test(sql.replace(/'[^']*'|"[^"]*"/g, ""));
 }
 
-/** For SQL that one of the two databases computes twice. */
+/** Returns `sql`, but rejects it if it is volatile. Use this where only one of the two databases evaluates it twice. */
 export function stable(sql: string, place: string): string {
   if (!isVolatile(sql)) return sql;
   throw unsupported(`a random value ${place}`, "Compute it in a subquery in FROM, and use its column.");
 }
 
-/** SQLite copies the expression of a subquery's column to each of its uses, unless the subquery has an OFFSET. */
+/**
+ * Adds an OFFSET to a volatile subquery. Without one, SQLite copies a column's expression to every place that uses it.
+ */
 export function fenced(query: string): string {
   return isVolatile(query) ? `${query} LIMIT -1 OFFSET 0` : query;
 }
 
-/** A filter that names no column is computed once for a search in an index, or in the outer loop of a join. */
+/**
+ * Makes a volatile expression in a filter appear to depend on every column, so that it runs for each row. SQLite would
+ * otherwise evaluate it once for an index search, or in the outer loop of a join.
+ */
 export function forEachRow(sql: string, { fields, isFilter }: Scope): string {
   if (isFilter !== true) return sql;
   return `CASE WHEN 1 THEN ${sql} ELSE 0 IN (${fields.map(({ value }) => value.stored ?? value.sql).join()}) END`;

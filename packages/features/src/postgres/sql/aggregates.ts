@@ -1,4 +1,8 @@
-/** Sums and averages of fractions. SQLite's round in another way than PostgreSQL's, give NULL for NaN, and never overflow. */
+/**
+ * Registers `sum` and `avg` aggregates for `float8` and `numeric` values, which compiled PostgreSQL queries call
+ * instead of SQLite's own. SQLite's versions round differently from PostgreSQL's, return NULL for NaN, and never report
+ * an overflow.
+ */
 import type { SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import {
@@ -50,7 +54,8 @@ function addSumming<Sum>(db: Database, type: string, { zero, add, results }: Sum
         state.sum = add(state.sum, value);
         state.count++;
       },
-      // Only a function that has this step may stand before OVER. The compiler has each moving frame computed anew.
+      // SQLite allows OVER only for an aggregate that has `inverse`. It is never called, because the compiler makes
+      // SQLite recompute every moving frame.
       inverse: () => {
         throw new Error(`${name} cannot take a row out of its frame`);
       },

@@ -1,10 +1,17 @@
-/** PostgreSQL's catalogs as views of SQLite's, so that they follow every schema change. All tables are in the schema `public`. */
+/**
+ * Imitates PostgreSQL's system catalogs, such as `pg_class` and `information_schema`, which clients query to list
+ * tables and columns. They are defined as temporary views over SQLite's own schema, so they reflect every schema
+ * change. All tables appear in the schema `public`.
+ */
 import { COLUMN_TYPES } from "../column-types.js";
 import { tokensOf } from "../syntax/tokens.js";
 
 const TYPES = COLUMN_TYPES.map(({ oid, name, size }) => `(${oid}, '${name}', ${size})`).join();
 
-/** The engine shows each table as a view of its rows. The types of these views follow from their SQL, as for any view. */
+/**
+ * Patina exposes each user table as a view over `_patina_rows_NAME`, which is how `pg_class` tells tables from real
+ * views. The column types of these catalog views are inferred from their SQL, as for any view.
+ */
 export const CATALOG = `
   CREATE TEMP VIEW pg_namespace AS
     SELECT CAST(column1 AS INTEGER) AS oid, column2 AS nspname, 10 AS nspowner, CAST(NULL AS ANY) AS nspacl
@@ -54,10 +61,14 @@ export const CATALOG = `
     FROM patina_columns;
 `;
 
-/** Catalogs of things that no table here has. */
+/** Catalogs of PostgreSQL features that Patina's tables never have. */
 const EMPTY_CATALOG = /^pg_catalog \. pg_(policy|statistic_ext|publication|inherits)$/;
 
-/** psql lists those things for `\d`, in syntax that the compiler does not know. With a count or an outer join there would be rows. */
+/**
+ * Whether a query is certain to return no rows because it reads an empty catalog. psql sends such queries for `\d`, in
+ * syntax that the compiler does not support. Queries with a count or a left join are excluded, as they could still
+ * return rows.
+ */
 export function readsEmptyCatalog(sql: string): boolean {
   if (!/pg_catalog/i.test(sql)) return false;
   const last = ["", "", ""];

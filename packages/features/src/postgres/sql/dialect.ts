@@ -1,4 +1,8 @@
-/** Queries of PostgreSQL's clients. This runs in a reader process, and gives each cell the text that PostgreSQL would. */
+/**
+ * Runs the queries of PostgreSQL clients, inside one of the agent's query processes. It installs PostgreSQL's functions
+ * and catalogs on the SQLite connection, compiles each query into SQLite's SQL, and binds its parameters. Each result
+ * cell is formatted as the text that PostgreSQL would send.
+ */
 import { must, type SqlValue, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { assertReadStatement, quoteName } from "@patina/database/threads";
@@ -16,10 +20,10 @@ import { CATALOG, readsEmptyCatalog } from "./catalog.js";
 import { addFunctions } from "./functions.js";
 import { Schema } from "./schema.js";
 
-/** The ids with which a client leaves a parameter's type open. */
+/** The type ids with which a client leaves a parameter's type unspecified. */
 const UNTYPED = [0, 705];
 
-/** What SQLite says of a query that PostgreSQL finds wrong too. */
+/** SQLite's error messages for queries that PostgreSQL would reject too. */
 const MISTAKE = /^(misuse of|aggregate functions are not allowed|no such (table|window))|syntax error$/;
 
 export class PostgresDialect {
@@ -36,7 +40,10 @@ export class PostgresDialect {
     db.exec(CATALOG);
   }
 
-  /** Only the names matter to the check for secrets. They are read here, since SQLite ends strings and comments in other places. */
+  /**
+   * Reduces a query to the names in it, for the agent's check of whether it reads secrets. The names must be extracted
+   * with PostgreSQL's tokeniser, because SQLite disagrees about where strings and comments end.
+   */
   translate(sql: string): string {
     let names = "";
     let before: Token | undefined;
@@ -61,6 +68,7 @@ export class PostgresDialect {
       oids.map((oid) => (UNTYPED.includes(oid) ? "unknown" : (typeWithOid(oid) ?? "text"))),
       { tableOf: (name) => schema.tableOf(name), now: nowIn(db) },
     );
+    // The column catalogs call `patina_type`, which cannot query the database, so load all tables beforehand.
     if (/pg_attribute|_columns/i.test(sql)) schema.readAll();
     assertReadStatement(sql);
     const statement = prepared(db, sql).raw().safeIntegers();
@@ -79,7 +87,7 @@ export class PostgresDialect {
   }
 }
 
-/** The compiler has checked the names and the types, so what else SQLite rejects is beyond SQLite. */
+/** The compiler has already checked names and types, so most remaining errors are reported as limitations of SQLite. */
 function prepared(db: Database, sql: string): PreparedStatement {
   try {
     return db.prepare(sql);
@@ -90,12 +98,14 @@ function prepared(db: Database, sql: string): PreparedStatement {
   }
 }
 
-/** SQLite's own `now` moves on between the rows of a query. */
+/** Reads the time once for the whole query, because SQLite's own `now` advances between rows. */
 function nowIn(db: Database): string {
   return String(fromText(String(db.prepare("SELECT datetime('now', 'subsec')").pluck().get()), "timestamptz"));
 }
 
-/** A generator would not pass on a `return` that comes before the first row. */
+/**
+ * Formats each row as text. This is not a generator, which would not forward a `return` that precedes the first row.
+ */
 function written(rows: Iterator<SqlValue[]>, columns: readonly Column[]): Iterator<unknown> {
   return {
     next: () => {

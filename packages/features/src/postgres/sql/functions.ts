@@ -1,4 +1,8 @@
-/** The functions that compiled queries call where SQLite has none with PostgreSQL's meaning. Their names there begin with `patina_`. */
+/**
+ * Implements the PostgreSQL functions and operators that SQLite lacks or handles differently. `addFunctions` registers
+ * each one on the SQLite connection with the prefix `patina_`, and the compiler generates calls to them. They are
+ * grouped by how their arguments are converted.
+ */
 import { createHash } from "node:crypto";
 import type { SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -20,17 +24,19 @@ import { microsOf, SECOND, shifted, timeText } from "../values/times.js";
 const PATTERNS_MAX = 16;
 const REPEATED_CHARS_MAX = 1 << 24;
 
-/** The compiler has checked the types of the arguments. The result is null if any of them is. */
+/**
+ * Functions by name. The compiler has checked the argument types. By default, any NULL argument gives a NULL result.
+ */
 type Functions<Argument> = Readonly<Record<string, (...values: Argument[]) => SqlValue | boolean>>;
 
 const patterns = new LRUCache<string, RegExp>({
   max: PATTERNS_MAX,
   memoMethod: (key) => regExpOf(key.slice(1), key[0] === "i"),
 });
-/** Times in this form need no change. */
+/** Times in this form are already normalised. */
 const PLAIN_TIME = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/;
 
-/** These take every argument as text. */
+/** Functions that receive every argument as text. */
 const OF_TEXT: Functions<string> = {
   version: () => `PostgreSQL ${setting("server_version")} (Patina, on SQLite)`,
   setting,
@@ -39,7 +45,7 @@ const OF_TEXT: Functions<string> = {
   quote_ident: (name) => (/^[a-z_][a-z\d_]*$/.test(name) ? name : quoteName(name)),
   parse_ident: namesIn,
   array_to_string: (array, separator) => itemsOf(array).join(separator),
-  // Before OVER, SQLite's string_agg gives a NUL character in the place of an empty text.
+  // As a window function, SQLite's string_agg returns a NUL character instead of an empty string.
   joined: (text) => (text === "\0" ? "" : text),
   json_array_length: lengthOfArray,
   like_pattern: likePatternOf,
@@ -87,6 +93,7 @@ const OF_NUMBERS: Functions<number> = {
   to_timestamp: (time) => timeText(BigInt(Math.floor(time)) * SECOND + BigInt(Math.round((time - Math.floor(time)) * 1e6))),
 };
 
+/** Functions that receive their arguments unconverted. */
 const OF_VALUES: Functions<Value> = {
   cast: (value, type, to, scale) =>
     cast(value, { type: type as SqlType, scale: scale === -1n ? undefined : Number(scale) }, to as SqlType),
@@ -130,7 +137,7 @@ const OF_VALUES: Functions<Value> = {
   },
 };
 
-/** These see their nulls. */
+/** Functions that are called even if an argument is NULL. */
 const OF_NULLS: Functions<SqlValue> = {
   greatest: (...values) => inOrder(values).at(-1) ?? null,
   least: (...values) => inOrder(values)[0] ?? null,
@@ -192,7 +199,7 @@ function finite(value: SqlValue): number {
   throw unsupported(`${String(value)} as the argument of this function`, "Leave such values out.");
 }
 
-/** For a result that is 0 only if it is too small for a double. */
+/** Reports an underflow, for a function whose true result is never 0. */
 function notZero(result: number): number {
   if (result === 0) throw outOfRange();
   return result;
@@ -243,7 +250,7 @@ function sizeText(bytes: string): string {
   return `${roundDecimal(Number(bytes) / 1024 ** 5, 0)} PB`;
 }
 
-/** Integers are read as text, since they may be too large for a number. */
+/** Returns the non-null items of a JSON array. Integers stay text, because they may be too large for a `number`. */
 function itemsOf(array: string): string[] {
   return (array.match(/"(?:[^"\\]|\\.)*"|-?\d+/g) ?? []).map((item) =>
     item.startsWith('"') ? (JSON.parse(item) as string) : item,
@@ -254,7 +261,10 @@ function split(text: string, separator: string): string[] {
   return separator === "" ? [text] : text.split(separator);
 }
 
-/** PostgreSQL changes each letter on its own into one letter, so ß stays. */
+/**
+ * PostgreSQL changes case letter by letter, and never turns one letter into two. For example, `upper` leaves ß as it
+ * is.
+ */
 function lower(text: string): string {
   return text.replace(/[A-Z]+|[^\0-~]/gu, (part) => (part === "İ" ? "i" : part.toLowerCase()));
 }

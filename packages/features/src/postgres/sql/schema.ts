@@ -1,4 +1,8 @@
-/** The columns of tables and views, with the types that follow from their definitions. */
+/**
+ * Tells the PostgreSQL-to-SQLite compiler which columns each table and view has, and their PostgreSQL types. A table's
+ * types come from its declaration, and a view's are inferred by compiling its SQL. The results are cached until the
+ * database's schema changes.
+ */
 import type { Database } from "@patina/sqlite";
 import { foldName, quoteName } from "@patina/database/threads";
 import type { Column, Table } from "../compiler/scope.js";
@@ -11,7 +15,7 @@ const DEFINITION = `SELECT sql FROM (SELECT * FROM sqlite_temp_schema UNION ALL 
 
 export class Schema {
   readonly #db: Database;
-  /** Holds only what exists, so the limits of a schema bound it. */
+  /** Only tables that exist are cached, so the limits on a schema's size also bound this map. */
   readonly #tables = new Map<string, Table>();
   #version: unknown;
 
@@ -19,24 +23,27 @@ export class Schema {
     this.#db = db;
   }
 
-  /** Call this in the snapshot of each query. */
+  /** Clears the cache if the schema has changed. Call this within each query's read transaction. */
   refresh(): void {
     const version = this.#db.pragma("main.schema_version", { simple: true });
     if (version !== this.#version) this.#tables.clear();
     this.#version = version;
   }
 
-  /** Reads every view, for `known`. */
+  /** Loads every table and view into the cache, so that `known` can find it. */
   readAll(): void {
     for (const name of this.#db.prepare<[], string>("SELECT relname FROM pg_class").pluck().all()) this.tableOf(name);
   }
 
-  /** For SQL functions, which cannot run a query of their own. */
+  /** Looks only in the cache. SQL functions use this, because they cannot run a query of their own. */
   known(name: string): Table | undefined {
     return this.#tables.get(foldName(name));
   }
 
-  /** Views may stand on each other to any depth, so those beneath a view are read from a list and not by recursion. */
+  /**
+   * Loads a table or view. Views can be nested to any depth, so this uses an explicit stack instead of recursion. If a
+   * view needs another that is not loaded yet, that one is pushed, and the first is read again afterwards.
+   */
   tableOf(name: string): Table | undefined {
     const [waiting, tried] = [[name], new Set([name])];
     for (let next = waiting.at(-1); next !== undefined && this.known(name) === undefined; next = waiting.at(-1)) {
@@ -75,7 +82,10 @@ export class Schema {
   }
 }
 
-/** SQLite computes a view's values, so they never have the forms that the listener gives to intervals and arrays. */
+/**
+ * Keeps an inferred type only if SQLite can produce it. SQLite runs views itself, so they never return intervals or
+ * arrays.
+ */
 function storable(type: SqlType = "any"): SqlType | undefined {
   return isNumber(type) || ["bool", "text", "bytea", "date", "timestamptz", "any"].includes(type) ? type : undefined;
 }

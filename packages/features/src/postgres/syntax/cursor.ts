@@ -1,19 +1,26 @@
-/** The parser's place in a statement's tokens. */
+/**
+ * The token cursor of the PostgreSQL listener's SQL parser. It tracks the current position, offers helpers to peek at
+ * and consume tokens, and limits a statement's size and nesting. When parsing fails, it distinguishes real syntax
+ * errors from valid PostgreSQL syntax that Patina does not support.
+ */
 import { refusal, tooComplex, unsupported } from "../refusals.js";
 import { type Token, tokensOf } from "./tokens.js";
 
-/** Levels of a statement's tree, in which each operator of a chain is one. */
+/** The greatest depth of a statement's tree. Each operator in a chain such as `a + b + c` adds one level. */
 export const DEPTH_MAX = 400;
 const TOKENS_MAX = 200_000;
 
-/** Words that are no name without quotes. */
+/** Keywords that cannot be used as names unless they are quoted. */
 const RESERVED = new Set(
   `all and any array as asc between by case cast collate cross desc distinct else end escape except exists fetch for from full glob
    group having ilike in inner intersect into is isnull join lateral left like limit natural not notnull null offset on or order
    outer regexp right select similar some tablesample then union using values when where window with`.split(/\s+/),
 );
 const LEFT_OUT = new Set("lateral similar tablesample for into within array any all some symmetric sets".split(" "));
-/** More of PostgreSQL's syntax, as it looks around the mark at which the parser stops. */
+/**
+ * Patterns of unsupported PostgreSQL syntax, with a description of each. They are matched against the tokens around the
+ * place where the parser stopped, which is marked ‸. A string appears as `'`, and any other value as `_`.
+ */
 const LEFT_OUT_PHRASES: readonly (readonly [RegExp, string])[] = [
   [/select (distinct |all )?‸ (from|where|union|limit|\)|$)/, "a SELECT without columns"],
   [/\. ‸ \*/, "a whole row as a value"],
@@ -50,7 +57,7 @@ export class Cursor {
     return this.#tokens[this.#at + ahead];
   }
 
-  /** A keyword or a symbol; empty for any other token. */
+  /** Returns the token's text if it is an unquoted word or a symbol, and otherwise an empty string. */
   word(ahead = 0): string {
     const token = this.peek(ahead);
     return token?.kind === "word" || token?.kind === "symbol" ? token.value : "";
@@ -63,7 +70,7 @@ export class Cursor {
     return token;
   }
 
-  /** Takes these keywords or symbols if all of them follow. */
+  /** Consumes this sequence of keywords or symbols if it comes next, and says whether it did. */
   take(...words: readonly string[]): boolean {
     const follow = words.every((word, i) => this.word(i) === word);
     if (follow) this.#at += words.length;
@@ -87,7 +94,7 @@ export class Cursor {
     return ["select", "values", "with"].includes(this.word(ahead));
   }
 
-  /** Takes any word, as after AS or a dot. */
+  /** Consumes a name. Reserved words are accepted too, as they are after AS or a dot. */
   name(): string {
     if (!["word", "quoted", "string"].includes(this.peek()?.kind ?? "")) throw this.unexpected();
     return this.next().value;
@@ -99,7 +106,7 @@ export class Cursor {
     return items;
   }
 
-  /** Reads up to a closing symbol, and takes that. */
+  /** Calls `read`, and then consumes the closing token, which must follow. */
   until<T>(close: string, read: () => T): T {
     const inner = read();
     this.expect(close);
@@ -123,7 +130,9 @@ export class Cursor {
     if (LEFT_OUT.has(this.word())) return unsupported(`${this.word().toUpperCase()} in this place`);
     const around = [-3, -2, -1, 0, 1].map((i) => {
       const { kind } = this.peek(i) ?? {};
-      const text = kind === undefined ? "" : kind === "string" ? "'" : this.word(i) || "_";
+      let text = this.word(i) || "_";
+      if (kind === undefined) text = "";
+      if (kind === "string") text = "'";
       return i === 0 ? `‸ ${text}` : text;
     });
     const phrase = LEFT_OUT_PHRASES.find(([pattern]) => pattern.test(around.join(" ").replace(/ $/, "")));

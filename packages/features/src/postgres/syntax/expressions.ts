@@ -1,10 +1,14 @@
-/** Reads expressions, with PostgreSQL's precedence. */
+/**
+ * Parses SQL expressions for the PostgreSQL listener, and produces the tree defined in `tree.ts`. It is a
+ * precedence-climbing parser with PostgreSQL's operator precedence. Special syntax, such as LIKE, AT TIME ZONE and
+ * `trim(… FROM …)`, is turned into ordinary function calls.
+ */
 import { unsupported } from "../refusals.js";
 import type { Cursor } from "./cursor.js";
 import type { Call, Case, Expression, Query, Sort, Window } from "./tree.js";
 import { readTypeName } from "./type-names.js";
 
-/** From the loosest to the tightest. */
+/** Operators by precedence, from loosest to tightest. The empty entries are the levels of prefix NOT and of signs. */
 const LEVELS = [
   "or",
   "and",
@@ -21,6 +25,7 @@ const LEVELS = [
   ":: [",
 ];
 const LEVEL = new Map(LEVELS.flatMap((line, i) => (line === "" ? [] : line.split(" ").map((it) => [it, i] as const))));
+/** The indexes in `LEVELS` of prefix NOT, of miscellaneous operators such as `||`, and of unary plus and minus. */
 const [NOT, OTHER, SIGN] = [2, 6, 11];
 const SYNONYMS: Readonly<Record<string, string>> = { "==": "=", "!=": "<>", regexp: "~", "~~": "like", "~~*": "ilike" };
 const FRAME =
@@ -42,6 +47,7 @@ const binary = (operator: string, left: Expression, right: Expression): Expressi
 export class ExpressionReader {
   readonly #in: Cursor;
   readonly #query: () => Query;
+  /** Set while the right operand of `->` or `->>` is being parsed. */
   #isInKey = false;
 
   constructor(cursor: Cursor, readQuery: () => Query) {
@@ -49,11 +55,11 @@ export class ExpressionReader {
     this.#query = readQuery;
   }
 
-  /** Stops at an operator below `levelMin`. */
+  /** Parses an expression, and stops at the first operator whose precedence is below `levelMin`. */
   read(levelMin = 0): Expression {
     return this.#in.deeper(() => {
       let left = this.#operand();
-      // As in SQLite, `1 + meta ->> 'k'` adds the member. PostgreSQL would look for the key in a sum, which has none.
+      // Read `1 + meta ->> 'k'` as `1 + (meta ->> 'k')`, like SQLite. PostgreSQL's `(1 + meta) ->> 'k'` is never valid.
       while (levelMin > OTHER + 1 && !this.#isInKey && ARROW.test(this.#in.word())) left = this.#operation(left, SIGN);
       for (let level = this.#level(); level >= levelMin; level = this.#level()) left = this.#operation(left, level + 1);
       return left;
@@ -64,7 +70,7 @@ export class ExpressionReader {
     return this.#in.list(() => this.read());
   }
 
-  /** The expression after these keywords, if they follow. */
+  /** If these keywords come next, consumes them and parses the expression after them. */
   after(...words: readonly string[]): Expression | undefined {
     return this.#in.take(...words) ? this.read() : undefined;
   }
@@ -98,7 +104,7 @@ export class ExpressionReader {
     });
   }
 
-  /** Reads from the parenthesis after a function's name. */
+  /** Parses a function call, starting at the parenthesis after its name. */
   call(name: string): Call {
     const head = this.#in.inParentheses(() => this.#arguments(name));
     const filter = this.#in.take("filter", "(", "where") ? this.#in.until(")", () => this.read()) : undefined;
@@ -107,12 +113,14 @@ export class ExpressionReader {
     return { ...head, filter, over: this.#in.word() === "(" ? this.window() : this.#in.name() };
   }
 
+  /** Returns the precedence of the next token, or -1 if it is not an operator. */
   #level(): number {
     const [word, next] = [this.#in.word(), this.#in.word(1)];
     const isName = (word === "at" && next !== "time") || (word === "operator" && next !== "(");
     return isName ? -1 : (LEVEL.get(word) ?? -1);
   }
 
+  /** Parses an operator and its right side. `tighter` is the lowest precedence that the right side may contain. */
   #operation(operand: Expression, tighter: number): Expression {
     if (this.#in.take("not")) {
       if (this.#in.take("null")) return not(binary("is", operand, { kind: "null" }));
@@ -194,7 +202,9 @@ export class ExpressionReader {
     return call(`operator ${operator}`, operand, right, escape);
   }
 
-  /** A word is no operand of arithmetic, so `meta ->> 'k' * 2` doubles the member, as in SQLite. */
+  /**
+   * Parses a JSON key. `'k' * 2` is never valid, so `meta ->> 'k' * 2` is read as `(meta ->> 'k') * 2`, like SQLite.
+   */
   #key(tighter: number): Expression {
     const [next, wasInKey] = [this.#in.peek(), this.#isInKey];
     this.#isInKey = true;

@@ -1,4 +1,8 @@
-/** Reads a query. The grammar is the part of PostgreSQL's SELECT that SQLite can run, and SQLite's own where they do not collide. */
+/**
+ * Parses a query from a PostgreSQL client into the tree defined in `tree.ts`, which the compiler then translates for
+ * SQLite. The grammar is the part of PostgreSQL's SELECT that SQLite can run, plus SQLite's own syntax where the two do
+ * not conflict. Expressions are parsed by `expressions.ts`, and statements that write are rejected here.
+ */
 import { AppError } from "@patina/base";
 import { unsupported } from "../refusals.js";
 import { Cursor } from "./cursor.js";
@@ -14,7 +18,7 @@ export function parseQuery(sql: string): Query {
   return whole(new Cursor(sql));
 }
 
-/** The query of a CREATE VIEW. */
+/** Parses the query inside a CREATE VIEW statement. */
 export function parseView(sql: string): Query {
   const cursor = new Cursor(sql);
   while (!cursor.take("as")) cursor.next();
@@ -155,7 +159,7 @@ class QueryReader {
     if (this.#in.word() === "(") return { kind: "function", call: this.#values.call(name), alias: this.#alias(name) };
     const alias =
       this.#in.word() === "indexed" && this.#in.word(1) === "by" ? { name, columns: [] } : this.#alias(name);
-    // SQLite's hints for its planner change no answer.
+    // Skip SQLite's planner hints, which do not affect the result.
     if (this.#in.take("indexed", "by")) this.#in.name();
     else this.#in.take("not", "indexed");
     return { kind: "table", schema, name, alias };

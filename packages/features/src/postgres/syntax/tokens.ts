@@ -1,4 +1,7 @@
-/** Splits SQL into tokens by PostgreSQL's rules. SQLite's quotes for names and its blobs are read too. */
+/**
+ * The tokeniser of the PostgreSQL listener. It splits SQL by PostgreSQL's rules, including nested comments and
+ * dollar-quoted strings. It also accepts SQLite's blob literals, and its names in backticks or square brackets.
+ */
 import { foldName } from "@patina/database/threads";
 import { refusal, unsupported } from "../refusals.js";
 
@@ -24,7 +27,7 @@ export function* tokensOf(sql: string): Generator<Token, void> {
   if (sql.includes("\0")) throw refusal("22021", "the SQL has a NUL character", "Remove it.");
   let last: Token | undefined;
   for (let start = afterBlanks(sql, 0); start < sql.length; start = afterBlanks(sql, last.end)) {
-    // A bracket opens a subscript after a value, and one of SQLite's names elsewhere.
+    // Directly after a value, `[` starts a subscript. Anywhere else, it starts a quoted name as in SQLite.
     const touches = last?.end === start && (last.kind !== "symbol" || ")]".includes(last.value));
     const [kind, value, end] = scan(sql, start, touches || (last?.kind === "word" && last.value === "array"));
     last = { kind, value, start, end };
@@ -83,7 +86,7 @@ function unquoted(sql: string, start: number): Scanned {
     return ["symbol", symbol, start + symbol.length];
   }
   const end = start + text.length;
-  // The rest of 10ms would become an alias.
+  // Reject input such as `10ms`, in which `ms` would otherwise silently become an alias.
   if (matchAt(WORD, sql, end) !== "") throw refusal("42601", `trailing junk after ${text}`, "Put a space after it.");
   return number === "" ? ["parameter", text.slice(1), end] : ["number", number.toLowerCase().replaceAll("_", ""), end];
 }

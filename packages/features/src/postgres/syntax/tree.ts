@@ -1,24 +1,28 @@
-/** A query as the parser reads it. Names without quotes are in lower case. */
+/**
+ * The syntax tree of a query from a PostgreSQL client. The parser in this folder produces it, and the code in
+ * `compiler/` translates it into SQLite's SQL. Names that were not quoted are stored in lower case.
+ */
 
 export interface TypeName {
-  /** As in pg_type, such as `int4`. */
+  /** The type's name in `pg_type`, such as `int4`. */
   readonly name: string;
-  /** As in `numeric(10, 2)`. */
+  /** The numbers in parentheses, as in `numeric(10, 2)`. */
   readonly modifiers: readonly number[];
   readonly isArray: boolean;
 }
 
 export interface Sort {
   readonly by: Expression;
-  /** Such as ` DESC NULLS LAST`. */
+  /** The SQL that follows the sort key, such as ` DESC NULLS LAST`. */
   readonly direction: string;
 }
 
 export interface Window {
+  /** The named window that this one extends. */
   readonly base: string | undefined;
   readonly partition: readonly Expression[];
   readonly order: readonly Sort[];
-  /** Keywords and integers only. */
+  /** The frame clause as SQL. It contains only keywords and integers. */
   readonly frame: string;
 }
 
@@ -73,12 +77,14 @@ export interface Join {
   readonly using: readonly string[] | "natural";
 }
 
+/** An entry of a FROM clause. */
 export type Source =
   | Join
   | { readonly kind: "table"; readonly schema: string | undefined; readonly name: string; readonly alias: Alias }
   | { readonly kind: "function"; readonly call: Call; readonly alias: Alias }
   | { readonly kind: "query"; readonly query: Query; readonly alias: Alias };
 
+/** An entry of a select list. */
 export type Item =
   | { readonly kind: "star"; readonly table: string | undefined }
   | { readonly kind: "value"; readonly value: Expression; readonly alias: string | undefined };
@@ -94,6 +100,7 @@ export interface Select {
   readonly windows: readonly { readonly name: string; readonly window: Window }[];
 }
 
+/** A query without its WITH, ORDER BY and LIMIT clauses. A `set` is a UNION, INTERSECT or EXCEPT. */
 export type Body =
   | Select
   | Query
@@ -103,6 +110,7 @@ export type Body =
 export interface Query {
   readonly kind: "query";
   readonly isRecursive: boolean;
+  /** The queries of the WITH clause. */
   readonly named: readonly { readonly alias: Alias; readonly query: Query }[];
   readonly body: Body;
   readonly order: readonly Sort[];

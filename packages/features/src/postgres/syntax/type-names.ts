@@ -1,4 +1,8 @@
-/** Reads the name of a type. */
+/**
+ * Parses a type name in a cast or a typed literal, such as `numeric(10, 2)` or `timestamp with time zone`, for the
+ * PostgreSQL listener. Synonyms from standard SQL and SQLite are mapped to PostgreSQL's internal names, so `bigint`
+ * becomes `int8`.
+ */
 import type { Cursor } from "./cursor.js";
 import type { TypeName } from "./tree.js";
 

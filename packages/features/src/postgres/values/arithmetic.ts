@@ -1,4 +1,8 @@
-/** Arithmetic by PostgreSQL's rules. SQLite's never fails: it goes on with a real, an infinity or NULL. */
+/**
+ * Implements arithmetic on integers, floats and decimals by PostgreSQL's rules, for the SQL functions that compiled
+ * queries call. PostgreSQL reports overflow and division by zero as errors, whereas SQLite carries on with a real, an
+ * infinity or NULL. A `numeric` is stored as a double but calculated in decimal, so that 0.1 + 0.2 is 0.3.
+ */
 import { refusal, unsupported } from "../refusals.js";
 import { inNumericRange, outOfRange, roundDecimal } from "./numbers.js";
 import { checked, fromText, type Value } from "./text-forms.js";
@@ -9,9 +13,14 @@ export interface Decimal {
   readonly exponent: number;
 }
 
-/** Leaves a quotient more digits than a double holds, even after a divisor of 19. */
+/**
+ * Extra digits for a division, so that the quotient has more than a double can hold even if the divisor has 19 digits.
+ */
 const QUOTIENT_DIGITS = 40;
-/** A double holds these exactly, as it does the integers up to `SAFE`. One division of such numbers rounds correctly. */
+/**
+ * The powers of ten that a double holds exactly, like the integers up to `SAFE`. Dividing two such numbers rounds
+ * correctly.
+ */
 const POWERS = Array.from({ length: 23 }, (_, i) => Number(`1e${i}`));
 const SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
@@ -20,7 +29,7 @@ export function divisor<T extends Value>(value: T): T {
   return value;
 }
 
-/** SQLite lets a column of numbers hold text. */
+/** Parses the value if necessary, because SQLite lets a numeric column hold text. */
 function numberOf(value: Value): number | bigint {
   return typeof value === "number" || typeof value === "bigint" ? value : numberOf(fromText(String(value), "numeric"));
 }
@@ -58,7 +67,9 @@ export function floatResult(operator: string, one: Value, other: Value): number 
   return result;
 }
 
-/** The shortest digits that give a double are those that it was made from. */
+/**
+ * Converts a double through its shortest decimal text, which recovers the digits that it was originally written with.
+ */
 export function decimalOf(value: Value): Decimal {
   const number = numberOf(value);
   if (typeof number === "bigint" || Number.isSafeInteger(number)) return { digits: BigInt(number), exponent: 0 };
@@ -87,13 +98,14 @@ export function quotientOf(left: Decimal, right: Decimal): number {
   return Number(nearest({ digits: digitsAt(left, finer) / right.digits, exponent: finer - right.exponent }));
 }
 
-/** Exact, for any operator but division. */
+/** Applies any operator other than division, with an exact result. */
 export function ofDecimals(operator: string, left: Decimal, right: Decimal): Decimal {
   if (operator === "*") return { digits: left.digits * right.digits, exponent: left.exponent + right.exponent };
   const exponent = Math.min(left.exponent, right.exponent);
   return { digits: ofIntegers(operator, digitsAt(left, exponent), digitsAt(right, exponent)), exponent };
 }
 
+/** Converts a decimal to the nearest value that SQLite can hold. */
 export function nearest({ digits, exponent }: Decimal): number | bigint {
   if (exponent === 0 && BigInt.asIntN(64, digits) === digits) return digits;
   const power = POWERS[-exponent];
@@ -101,7 +113,10 @@ export function nearest({ digits, exponent }: Decimal): number | bigint {
   return inNumericRange(Number(`${digits}e${exponent}`), digits === 0n);
 }
 
-/** An epoch with microseconds has 16 digits. More come from binary fractions, such as an average. */
+/**
+ * Rounds off the noise of binary fractions, as in an average. Values with up to 16 digits are kept, because a Unix time
+ * with microseconds needs that many.
+ */
 export function withoutNoise(value: number | bigint): number | bigint {
   return typeof value === "bigint" || Number(value.toPrecision(16)) === value ? value : Number(value.toPrecision(15));
 }
@@ -116,7 +131,7 @@ export function decimalResult(operator: string, left: Value, right: Value, scale
 }
 
 function shortened(quotient: number): number {
-  // Rounding must not make a quotient a round number, which floor would put into the next bucket.
+  // Round to 15 digits, unless that gives a round number: `floor` would put 1.9999999999999998 in the wrong bucket.
   const short = quotient.toExponential(14);
   return short.includes("0e") ? quotient : Number(short);
 }

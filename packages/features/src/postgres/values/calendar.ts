@@ -1,8 +1,11 @@
-/** The fields of a time: `extract`, `date_trunc` and `to_char`. */
+/**
+ * Implements PostgreSQL's `extract`, `date_trunc` and `to_char` for the PostgreSQL listener. Times arrive as normalised
+ * UTC text such as `2026-03-01 10:00:30`, so most fields can be read at fixed character positions.
+ */
 import { unsupported } from "../refusals.js";
 import { DAY, dayOf, microsOf, timeText } from "./times.js";
 
-/** Where each field is in the text of a time. */
+/** The character range of each field in a time's text. */
 const PLACES: ReadonlyMap<string, readonly [start: number, end: number]> = new Map([
   ["year", [0, 4]],
   ["month", [5, 7]],

@@ -1,4 +1,8 @@
-/** PostgreSQL's `->` and `->>`. SQLite's read a key as a path, take the first of equal keys, and accept JSON5. */
+/**
+ * Implements PostgreSQL's JSON operators `->` and `->>` for the PostgreSQL listener. A "member" is the value that they
+ * extract from an object or an array. SQLite's own operators cannot be used, because they read a key as a path, take
+ * the first of duplicate keys instead of the last, and accept JSON5.
+ */
 import type { SqlValue } from "@patina/base";
 import { refusal, unsupported } from "../refusals.js";
 
@@ -8,7 +12,7 @@ const BLANKS = new RegExp(String.raw`(${STRING})|\s+`, "g");
 
 const PATH_STEP = new RegExp(String.raw`\.(${STRING})|\.([^.[]+)|\[(\d+)\]|\[#(-\d+)\]`, "gy");
 
-/** SQLite's paths, such as `$.a[0]`. */
+/** Whether a key is a JSON path in SQLite's syntax, such as `$.a[0]`. */
 export function isPath(key: string): boolean {
   return /^\$[.[]/.test(key);
 }
@@ -21,7 +25,10 @@ export function parsedJson(text: string): unknown {
   }
 }
 
-/** The items of an array, or the keys and values of an object in turn, as they are written. Parsing would change numbers. */
+/**
+ * Splits an array into its items, or an object into alternating keys and values, as raw text. Parsing would alter
+ * numbers.
+ */
 function partsOf(json: string): string[] {
   const parts: string[] = [];
   let [depth, start] = [0, 0];
@@ -40,12 +47,16 @@ function partsOf(json: string): string[] {
   return parts;
 }
 
-/** A text is the key of an object, and a number the place in an array. */
+/**
+ * Implements `->`, and returns the member as JSON text. A string key selects from an object, and a number from an
+ * array.
+ */
 export function memberOf(json: string, key: string | number): string | null {
   const whole = parsedJson(json);
   if (typeof key === "string" && isPath(key) && !Object.hasOwn(whole ?? {}, key)) return memberAt(json, key);
   if (typeof whole !== "object" || whole === null) {
-    // Here jsonb gives the value itself and json gives NULL, and the listener has one type for both.
+    // For index 0 or -1 of a scalar, `jsonb` returns the scalar but `json` returns NULL. The listener has one type for
+    // both, so it cannot tell which is right.
     if (key !== 0 && key !== -1) return null;
     throw unsupported("an item of a JSON value that is no array", "Keep the rows where json_type(value) = 'array'.");
   }
@@ -70,20 +81,21 @@ function memberAt(json: string, path: string): string | null {
   }, json);
 }
 
-/** The number that a text spells, with 1 and 0 for the truth values; otherwise the text. */
+/** Converts numeric text to a number, and `true` and `false` to 1 and 0. Any other text is returned unchanged. */
 export function scalarIn(text: string): SqlValue {
   if (text === "true" || text === "false") return BigInt(text === "true");
   if (/^-?\d{1,19}$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text)) return BigInt(text);
   return /^-?\d+(\.\d+)?(e[-+]?\d+)?$/i.test(text) ? Number(text) : text;
 }
 
-/** What SQLite's `->>` gives: a number for a number, and text for a string. */
+/** Implements `->>` as SQLite does: a JSON number becomes a number, and a JSON string becomes text. */
 export function memberValue(json: string, key: string | number): SqlValue {
   const member = json === "null" ? null : memberOf(json, key);
   if (member === null || member === "null") return null;
   return member.startsWith('"') ? stringIn(member) : scalarIn(member);
 }
 
+/** Implements `->>` as PostgreSQL does, which always returns text. */
 export function memberText(json: string, key: string | number): string | null {
   const member = json === "null" ? null : memberOf(json, key);
   if (member === null || member === "null") return null;

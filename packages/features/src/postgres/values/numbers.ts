@@ -1,7 +1,10 @@
-/** PostgreSQL's rounding and writing of numbers. */
+/**
+ * Rounds and formats numbers as PostgreSQL does, so that the PostgreSQL listener returns the same digits. The rules
+ * differ between `numeric` (decimal) and `double precision` (float), although Patina holds both as doubles.
+ */
 import { refusal, unsupported } from "../refusals.js";
 
-/** Halves go away from zero, as for a numeric. The decimal digits decide, so 1.005 becomes 1.01. */
+/** Rounds a `numeric`: halves go away from zero. It works on the decimal digits, so 1.005 becomes 1.01. */
 export function roundDecimal(value: number, digits: number, round: (it: number) => number = Math.round): number {
   const scaled = shift(Math.abs(value), digits);
   return scaled < Number.MAX_SAFE_INTEGER ? Math.sign(value) * shift(round(scaled), -digits) + 0 : value;
@@ -12,7 +15,7 @@ function shift(value: number, digits: number): number {
   return Number(`${mantissa}e${Number(exponent) + digits}`);
 }
 
-/** Halves go to the even neighbour, as for a double precision. */
+/** Rounds a `double precision`: halves go to the nearest even integer. */
 export function roundFloat(value: number): number {
   const rounded = Math.round(value);
   return rounded - value === 0.5 && rounded % 2 !== 0 ? rounded - 1 : rounded;
@@ -24,7 +27,10 @@ export function floatText(value: number): string {
   return value.toExponential().replace(/e([-+])(\d)$/, "e$10$2");
 }
 
-/** Zeros are added, since `toFixed` would show the digits of the binary fraction. */
+/**
+ * Formats a `numeric` with `scale` decimal places. It pads with zeros, because `toFixed` would expose binary rounding
+ * errors.
+ */
 export function decimalText(value: number | bigint, scale: number | undefined): string {
   const text = String(value);
   if (scale === undefined || scale === 0 || /Inf|e\+/.test(text)) return text;

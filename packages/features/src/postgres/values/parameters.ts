@@ -1,4 +1,8 @@
-/** The values of a statement's parameters, from text or binary form. */
+/**
+ * Decodes the parameter values that a PostgreSQL client binds to a statement, and converts them to values for SQLite. A
+ * client may send each parameter as text or in PostgreSQL's binary format. The `oid` is PostgreSQL's id of the
+ * parameter's type, or 0 if the type is unknown.
+ */
 import { isUtf8 } from "node:buffer";
 import type { SqlValue } from "@patina/base";
 import { refusal } from "../refusals.js";
@@ -24,7 +28,10 @@ function textOf(bytes: Buffer): string | undefined {
   return isUtf8(bytes) ? bytes.toString() : undefined;
 }
 
-/** Beside a column without a type, SQLite would find any text greater than any number. */
+/**
+ * Treats an untyped parameter as a number if it looks like one. Compared with an untyped column, SQLite would otherwise
+ * consider the text greater than any number.
+ */
 function guessed(text: string): Value {
   if (/^(0|-?[1-9]\d{0,17})$/.test(text)) return BigInt(text);
   return /^-?\d+\.\d+$/.test(text) && String(Number(text)) === text ? Number(text) : text;
@@ -45,14 +52,17 @@ function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefine
   if (type === "int8") return integer;
   if (type === "bool") return BigInt(integer !== 0n);
   if (type === "float8" && length >= 4) {
-    // A real column is a double precision here, so 0.1 must stay 0.1.
+    // SQLite's REAL columns are doubles, so a four-byte 0.1 must become 0.1 rather than 0.10000000149.
     return fromText(length === 8 ? String(bytes.readDoubleBE()) : bytes.readFloatBE().toPrecision(7), type);
   }
   if (type === "date" && length === 4) return timeText(YEAR_2000 + integer * DAY).slice(0, 10);
   return type.startsWith("timestamp") && length === 8 ? timeText(YEAR_2000 + integer) : undefined;
 }
 
-/** The count of digits, the weight of the first, the sign and the scale; then digits to the base 10,000. */
+/**
+ * Decodes a binary numeric: the digit count, the first digit's weight, the sign and the scale, then digits in base
+ * 10,000.
+ */
 function binaryNumeric(bytes: Buffer): Value | undefined {
   if (bytes.length < 8 || bytes.length !== 8 + 2 * bytes.readUInt16BE()) return undefined;
   const [count, weight, sign] = [bytes.readUInt16BE(), bytes.readInt16BE(2), bytes.readUInt16BE(4)];
@@ -63,7 +73,10 @@ function binaryNumeric(bytes: Buffer): Value | undefined {
   return fromText(exponent < 0 ? `${text}e${exponent}` : text + "0".repeat(exponent), "numeric");
 }
 
-/** The count of dimensions, a flag and the items' type; the length and start of the dimension; then each item after its length. */
+/**
+ * Decodes a binary array with at most one dimension. The format is the number of dimensions, a flag, the item type, the
+ * dimension's length and lower bound, and then each item preceded by its length.
+ */
 function binaryArray(bytes: Buffer): Value | undefined {
   if (bytes.length < 12 || bytes.readUInt32BE() > 1) return undefined;
   const oid = bytes.readUInt32BE(8);

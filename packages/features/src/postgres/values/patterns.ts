@@ -1,8 +1,13 @@
-/** Turns PostgreSQL's regular expressions into JavaScript's, and its patterns of LIKE into SQLite's. What has no sure equivalent is refused. */
+/**
+ * Translates the patterns in queries from PostgreSQL clients. Regular expressions (the `~` operator) become
+ * JavaScript's, and LIKE patterns become SQLite's. Syntax that has no certain equivalent is rejected, so that it cannot
+ * silently match different rows.
+ */
 import { refusal, unsupported } from "../refusals.js";
 
 const LETTER = String.raw`\p{Alphabetic}`;
 const WORD = `${LETTER}0-9_`;
+/** Translations that apply inside square brackets. */
 const CLASSES: ReadonlyMap<string, string> = new Map([
   ["[:digit:]", "0-9"],
   ["[:alpha:]", LETTER],
@@ -16,6 +21,7 @@ const CLASSES: ReadonlyMap<string, string> = new Map([
   ["\\w", WORD],
 ]);
 const [START, END] = [`(?<![${WORD}])(?=[${WORD}])`, `(?<=[${WORD}])(?![${WORD}])`];
+/** Translations that apply outside square brackets. */
 const OUTSIDE: ReadonlyMap<string, string> = new Map([
   ["\\w", `[${WORD}]`],
   ["\\W", `[^${WORD}]`],
@@ -28,6 +34,7 @@ const OUTSIDE: ReadonlyMap<string, string> = new Map([
   ["}", "\\}"],
   ["{", "\\{"],
 ]);
+/** Matches one element of a pattern: a bracket expression, a repetition count, or a possibly escaped character. */
 const PIECE = /\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\[]|\[(?!:\w+:\]))*\]|\{\d+(?:,\d*)?\}|\\?./gsu;
 
 export function regExpOf(pattern: string, ignoresCase: boolean): RegExp {
@@ -60,7 +67,7 @@ function refuse(piece: string): never {
   throw unsupported(`${piece} in a regular expression`, String.raw`Use \d, \s, \w, \y or a list in brackets.`);
 }
 
-/** The same pattern with a backslash as its escape. SQLite's LIKE cannot do without one. */
+/** Rewrites a LIKE pattern to use a backslash as its escape character. SQLite's ESCAPE clause cannot be empty. */
 export function likePatternOf(pattern: string, escape: string): string {
   if (Array.from(escape).length > 1) throw refusal("22025", "invalid escape string", "Give one character, or none.");
   let [result, isEscaped] = ["", false];

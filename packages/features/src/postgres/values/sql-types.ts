@@ -1,13 +1,14 @@
 /**
- * The types of expressions, and the values that stand for them in SQLite:
+ * The PostgreSQL types that the listener's compiler gives to expressions, with their mappings from PostgreSQL's type
+ * ids (oids) and from SQLite's declared column types. SQLite has far fewer types, so values are represented as follows:
  *
  *   bool                     0 or 1
  *   numeric                  a number, rounded as a decimal
- *   date, timestamp(tz)      text in UTC that sorts in order of time: `2026-03-01`, `2026-03-01 10:00:30.5`
+ *   date, timestamp(tz)      text in UTC that sorts chronologically: `2026-03-01`, `2026-03-01 10:00:30.5`
  *   interval                 microseconds
  *   json, arrays             JSON text
  *   any                      whatever a column without a declared type holds
- *   unknown                  a string, NULL or parameter that takes the type of what it meets
+ *   unknown                  a string literal, NULL or parameter that takes its type from its context
  */
 export type Scalar =
   | "bool"
@@ -28,11 +29,14 @@ export type SqlType = Scalar | `${Scalar}[]`;
 
 export interface Shape {
   readonly type: SqlType;
-  /** The digits after the point of a numeric, if the statement tells them. */
+  /** The number of decimal places of a numeric, if it can be inferred from the statement. */
   readonly scale?: number | undefined;
 }
 
-/** PostgreSQL's name, its id, the id of its arrays, and the type here. The first line of a type is the one that clients are told. */
+/**
+ * Each entry has PostgreSQL's name, its oid, the oid of its array type, and the compiler's type. If several entries
+ * have the same compiler type, clients are told the first.
+ */
 // oxfmt-ignore
 const KNOWN: readonly (readonly [string, number, number, Scalar])[] = [
   ["bool", 16, 1000, "bool"], ["bytea", 17, 1001, "bytea"],
@@ -68,13 +72,13 @@ export function typeWithOid(oid: number): SqlType | undefined {
   return type === undefined || own === oid ? type : `${type}[]`;
 }
 
-/** 0 leaves the type to the client. */
+/** Returns 0 for a type that PostgreSQL lacks, which leaves the choice to the client. */
 export function oidOf(type: SqlType): number {
   const item = itemOf(type);
   return KNOWN.find(([, , , known]) => known === (item ?? type))?.[item === undefined ? 1 : 2] ?? 0;
 }
 
-/** Undefined unless the type is an array. */
+/** Returns an array's item type, or undefined if the type is not an array. */
 export function itemOf(type: SqlType): Scalar | undefined {
   return type.endsWith("[]") ? (type.slice(0, -2) as Scalar) : undefined;
 }

@@ -1,4 +1,8 @@
-/** Reads and writes the text of each type as PostgreSQL does, and casts between types. */
+/**
+ * Converts between PostgreSQL's text form of each type and the SQLite value that represents it (see `sql-types.ts`).
+ * The PostgreSQL listener uses `fromText` for literals and parameters, `toText` for result cells, and `cast` for casts
+ * while a query runs.
+ */
 import type { SqlValue } from "@patina/base";
 import { refusal, unsupported } from "../refusals.js";
 import { parsedJson } from "./json.js";
@@ -28,11 +32,8 @@ function scalarOf(text: string, type: SqlType): Value | undefined {
   const word = text.trim().toLowerCase();
   switch (type) {
     case "bool":
-      return /^(t|tr|tru|true|y|ye|yes|on|1)$/.test(word)
-        ? 1n
-        : /^(f|fa|fal|fals|false|n|no|off?|0)$/.test(word)
-          ? 0n
-          : undefined;
+      if (/^(t|tr|tru|true|y|ye|yes|on|1)$/.test(word)) return 1n;
+      return /^(f|fa|fal|fals|false|n|no|off?|0)$/.test(word) ? 0n : undefined;
     case "int8":
     case "regclass":
       return /^[-+]?\d{1,40}$/.test(word) ? checked(BigInt(word)) : undefined;
@@ -98,12 +99,16 @@ export function arrayOf(items: readonly SqlValue[]): string {
   return `[${texts.join()}]`;
 }
 
-/** Undefined if the value is not of the type: SQLite lets any column hold anything. */
+/**
+ * Returns undefined if the value does not have the given type, which can happen because a SQLite column can hold
+ * anything.
+ */
 export function toText(value: Value, { type, scale }: Shape): string | undefined {
   const isNumeric = typeof value === "bigint" || typeof value === "number";
   switch (type) {
     case "bool":
-      return value === 1n ? "t" : value === 0n ? "f" : undefined;
+      if (value === 1n) return "t";
+      return value === 0n ? "f" : undefined;
     case "int8":
       return typeof value === "bigint" || Number.isSafeInteger(value) ? String(value) : undefined;
     case "numeric":

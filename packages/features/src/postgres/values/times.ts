@@ -1,17 +1,21 @@
-/** Times and intervals, as microseconds and as text. The time zone is always UTC, so every day has 24 hours. */
+/**
+ * Parses, formats and shifts times and intervals for the PostgreSQL listener. Calculations use microseconds since 1970,
+ * while times in SQL are text such as `2026-03-01 10:00:30`. The time zone is always UTC, so every day has 24 hours.
+ */
 import { refusal, unsupported } from "../refusals.js";
 
 export const SECOND = 1_000_000n;
 export const DAY = 86_400n * SECOND;
-/** Where PostgreSQL's binary forms count from. */
+/** The epoch of PostgreSQL's binary time formats. */
 export const YEAR_2000 = 10_957n * DAY;
 
 const TIME =
   /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d?):(\d\d)(?::(\d\d)(\.\d+)?)?)? ?(?:Z|UTC|GMT|([-+])(\d\d?)(?::?(\d\d)(?::(\d\d))?)?)?$/i;
+/** The bounds of the supported years, 1 to 9999. */
 const FIRST = -719_162n * DAY;
 const AFTER_LAST = 2_932_897n * DAY;
 
-/** The names of each unit, its months and its seconds. */
+/** For each interval unit: its spellings, its length in months, and its length in seconds. */
 const UNITS: readonly (readonly [RegExp, number, number])[] = [
   [/^(y|yrs?|years?)$/, 12, 0],
   [/^(mons?|months?)$/, 1, 0],
@@ -29,7 +33,7 @@ export function looksLikeTime(text: string): boolean {
   return TIME.test(text);
 }
 
-/** A timestamp without a zone and a date ignore the zone of their text. */
+/** Parses a time. `usesZone` is false for `timestamp` and `date`, which ignore any offset in the text. */
 export function microsOf(text: string, usesZone = true): bigint {
   const [, day, hour = 0, minute = 0, second = 0, fraction = 0, sign, ...zone] = TIME.exec(text.trim()) ?? [];
   if (day === undefined)
@@ -65,7 +69,9 @@ export function dayOf(time: string): Date {
   return new Date(`${time.slice(0, 10)}T00:00:00Z`);
 }
 
-/** A month after 31 January is the last day of February. */
+/**
+ * Adds months and microseconds to a time. The day is clamped, so a month after 31 January is the last day of February.
+ */
 export function shifted(time: string, months: number, micros: bigint): string {
   const day = dayOf(time);
   const [before, date] = [day.getTime(), day.getUTCDate()];
@@ -92,7 +98,7 @@ export function intervalOf(given: string): { months: number; micros: bigint } {
   return { months, micros: BigInt(micros) };
 }
 
-/** As PostgreSQL writes the difference of two times. */
+/** Formats the difference of two times as PostgreSQL does, such as `2 days 03:00:00`. */
 export function elapsedText(micros: bigint): string {
   const [days, rest] = [micros / DAY, (micros < 0n ? -micros : micros) % DAY];
   const clock = `${micros < 0n ? "-" : ""}${timeText(rest).slice(11)}`;

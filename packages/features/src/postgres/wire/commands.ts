@@ -1,15 +1,24 @@
-/** Splits a client's text into statements, and tells queries from the commands that drivers send around them. */
+/**
+ * Splits the SQL from a PostgreSQL client into statements, and classifies each one for `session.ts`. Queries are run
+ * against the database. Session commands that drivers send around them, such as BEGIN, SET and COMMIT, are handled by
+ * the session alone. SHOW is rewritten as a query.
+ */
 import { quoteName } from "@patina/database/threads";
 import { type Token, tokensOf } from "../syntax/tokens.js";
 import { PostgresError } from "./errors.js";
 
 export type Command =
   | { readonly kind: "query"; readonly sql: string; readonly parameters: number }
-  /** `tag` is the answer. `name` is the command's last word. */
+  /**
+   * `tag` is the command tag for the response. `name` is the command's last word, such as the name after DEALLOCATE.
+   */
   | { readonly kind: "session"; readonly tag: string; readonly name: string }
   | { readonly kind: "empty" };
 
-/** Each query reads a snapshot of its own, as under READ COMMITTED, so these need no database. */
+/**
+ * The session commands and their tags. They need no database, because each query reads its own snapshot, as under READ
+ * COMMITTED.
+ */
 const TAGS: ReadonlyMap<string, string> = new Map([
   ...["BEGIN", "COMMIT", "ROLLBACK", "SET", "RESET", "DEALLOCATE", "SAVEPOINT", "RELEASE"].map(
     (verb) => [verb, verb] as const,
@@ -20,10 +29,12 @@ const TAGS: ReadonlyMap<string, string> = new Map([
   ["DISCARD", "DISCARD ALL"],
 ]);
 const PARAMETERS_MAX = 32_766;
-/** Of one message. Commands that need no database are answered without a pause for other clients. */
+/** The most statements in one message. Session commands run without yielding, so more would hold up other clients. */
 const COMMANDS_MAX = 10_000;
 
-/** What matters of a statement's tokens. A list of them all would take a hundred times the memory of the text. */
+/**
+ * The few facts that are needed about a statement. Keeping all its tokens would take a hundred times the text's memory.
+ */
 interface Outline {
   readonly first: Token;
   second: Token | undefined;

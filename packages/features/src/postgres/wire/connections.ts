@@ -1,4 +1,8 @@
-/** The start of a connection: TLS if both sides can, a token as the password, and requests to cancel another connection's query. */
+/**
+ * Handles the start of each connection to the PostgreSQL listener. It negotiates TLS and the protocol version, checks
+ * the password as a Patina token, and then hands the connection to a `Session`. It also handles cancel requests, which
+ * clients send over a new connection with the secret key that they got at login.
+ */
 import type { Socket } from "node:net";
 import type { Held, Protocol } from "@patina/api";
 import { AppError } from "@patina/base";
@@ -14,7 +18,7 @@ const USE_TLS = 80_877_103;
 const USE_GSSAPI = 80_877_104;
 const [LOGGED_IN, SEND_PASSWORD] = [0, 3];
 const KEY_BYTES = 8;
-/** A client that does not read its last message is cut after this time. */
+/** How long a client has to read the final error message before its connection is closed. */
 const LAST_WORD_MS = 500;
 
 type Request = readonly [code: number, fields: Fields];
@@ -42,7 +46,8 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
     try {
       const request = await firstRequest(wire, startTls !== undefined);
       if (request[0] === USE_TLS) {
-        // The connection arrives again with another wire, so no plaintext that was sent ahead counts as encrypted.
+        // After the handshake, the connection comes back here with a new `Wire`. Plaintext that was sent early is
+        // therefore discarded, and cannot be mistaken for encrypted data.
         await wire.send(Buffer.from("S"));
         clearTimeout(late);
         return startTls?.();
@@ -56,7 +61,10 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
   return (socket, startTls) => void take(socket, startTls);
 }
 
-/** Says why the connection ends, as PostgreSQL does when an administrator ends one. */
+/**
+ * Returns the handle that closes a connection whose token is no longer valid. Like PostgreSQL, it first sends the
+ * reason.
+ */
 function heldOn(socket: Socket): Held {
   return {
     get destroyed() {
@@ -71,7 +79,7 @@ function heldOn(socket: Socket): Held {
   };
 }
 
-/** Declines the kinds of encryption that this connection cannot have. */
+/** Reads the client's first request, after declining any kinds of encryption that are not available. */
 async function firstRequest(wire: Wire, hasTls: boolean): Promise<Request> {
   for (;;) {
     const fields = await wire.nextWithoutKind();
@@ -94,7 +102,9 @@ async function agreeOnVersion(wire: Wire, version: number, fields: Fields): Prom
   await wire.send(message("v", int32(VERSION), int32(extensions.length), Buffer.concat(extensions)));
 }
 
-/** The password comes in the clear: agents keep only hashes of tokens, from which no challenge can be checked. */
+/**
+ * Requests a cleartext password. Challenge-response methods cannot work, because agents store only hashes of tokens.
+ */
 async function passwordOf({ needsPassword }: PostgresAgent, wire: Wire): Promise<string | undefined> {
   if (!needsPassword) return undefined;
   await wire.send(message("R", int32(SEND_PASSWORD)));

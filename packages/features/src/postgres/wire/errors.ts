@@ -1,4 +1,7 @@
-/** Errors with PostgreSQL's codes, which its drivers match on. */
+/**
+ * Converts Patina's and SQLite's errors into errors for PostgreSQL clients. Each one gets a five-character SQLSTATE
+ * code (`state`), because drivers decide how to react by that code rather than by the message.
+ */
 import { asAppError, type ErrorCode } from "@patina/base";
 
 export class PostgresError extends Error {
@@ -36,7 +39,7 @@ export function asPostgresError(thrown: unknown): PostgresError {
   if (thrown instanceof PostgresError) return thrown;
   const { code, message, hint, details } = asAppError(thrown);
   if (typeof details["state"] === "string") return new PostgresError(details["state"], message, hint);
-  // PostgreSQL answers these for NULL.
+  // PostgreSQL accepts a NULL argument here, so report this as unsupported rather than as the client's mistake.
   if (/(ntile|nth_value) must be a positive integer$/.test(message))
     return new PostgresError("0A000", message, "Give a number from 1 up, and no NULL.");
   const state = BY_MESSAGE.find(([pattern]) => pattern.test(message))?.[1] ?? BY_CODE[code] ?? "XX000";

@@ -1,4 +1,8 @@
-/** The bytes of PostgreSQL's protocol, version 3: a letter, four bytes of length, and fields. */
+/**
+ * Encodes and decodes the messages of PostgreSQL's wire protocol, version 3, for the PostgreSQL listener. A message
+ * consists of a letter for its kind, a four-byte length, and its fields. `Wire` reads and writes whole messages on a
+ * socket, and `Fields` decodes one message.
+ */
 import type { Socket } from "node:net";
 import { shortened } from "@patina/base";
 import { PostgresError } from "./errors.js";
@@ -19,7 +23,7 @@ export function text(value: string): Buffer {
   return Buffer.from(`${value.replaceAll("\0", "")}\0`);
 }
 
-/** A warning travels as a notice, which has the same fields and ends nothing. */
+/** Encodes an error. A warning is sent as a notice, which has the same fields but does not abort anything. */
 export function errorMessage(
   { state, message: cause, hint }: PostgresError,
   severity: "WARNING" | "ERROR" | "FATAL",
@@ -73,7 +77,9 @@ export class Fields {
   }
 }
 
-/** A connection as whole messages. It reads only on request, so a client that sends faster than it reads is held back. */
+/**
+ * Reads and writes whole messages. It reads only on demand, which slows down a client that sends faster than it reads.
+ */
 export class Wire {
   readonly #socket: Socket;
   readonly #pieces: AsyncIterator<Buffer>;

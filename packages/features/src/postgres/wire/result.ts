@@ -1,4 +1,8 @@
-/** The rows of one query on their way to a client, who may fetch them in parts. */
+/**
+ * Sends a query's result to a PostgreSQL client. Rows arrive from the query process as batches of JSON lines, and are
+ * encoded here as protocol messages, in text or binary format. A client may fetch the rows in several parts, so
+ * `Result` buffers those that it has not sent yet.
+ */
 import { announcedFor, type ColumnType } from "../column-types.js";
 import type { Rows } from "../ports.js";
 import { int16, int32, message, text, type Wire } from "./messages.js";
@@ -8,7 +12,9 @@ export interface Column {
   readonly type: ColumnType;
 }
 
-/** A list with one format stands for all values, and an empty one for text. */
+/**
+ * Whether the value at this position is binary. A single format applies to all values, and an empty list means text.
+ */
 export function isBinary(formats: readonly number[], at: number): boolean {
   return formats[formats.length === 1 ? 0 : at] === 1;
 }
@@ -17,6 +23,7 @@ export function columnsOf({ columns, types }: Rows): Column[] {
   return columns.map((name, i) => ({ name, type: announcedFor(types?.[i] ?? "text") }));
 }
 
+/** Builds a RowDescription message, or NoData for a command that returns no rows. */
 export function description(columns: readonly Column[] | undefined, formats: readonly number[]): Buffer {
   if (columns === undefined) return message("n");
   const fields = columns.flatMap(({ name, type: { oid, size } }, i) => {
@@ -44,7 +51,7 @@ export class Result {
     }
   }
 
-  /** Sends up to `rowsMax` rows, and then whether more may follow. */
+  /** Sends up to `rowsMax` rows, followed by CommandComplete, or by PortalSuspended if there may be more. */
   async send(wire: Wire, formats: readonly number[], rowsMax: number): Promise<void> {
     for (let sent = 0; sent < rowsMax;) {
       if (this.#ahead.length === 0) await this.readAhead(1);

@@ -1,4 +1,11 @@
-/** A client that has logged in: its simple and extended queries, prepared statements, portals and transaction state. */
+/**
+ * Serves one PostgreSQL client after its login, and tracks its prepared statements, portals and transaction status. A
+ * portal is a prepared statement with values bound to its parameters. Transactions are only simulated, because all
+ * queries are read-only and each reads its own snapshot.
+ *
+ * Client messages are identified by a letter: Q (simple query), P (parse), B (bind), D (describe), E (execute), C
+ * (close), H (flush), S (sync) and X (terminate).
+ */
 import type { Caller, PostgresAgent, Rows } from "../ports.js";
 import { type Bound, packed, type Request } from "../request.js";
 import { type Command, commandsOf } from "./commands.js";
@@ -8,10 +15,10 @@ import { type Column, columnsOf, description, isBinary, Result } from "./result.
 
 interface Prepared {
   readonly command: Command;
-  /** The types of its parameters; 0 where neither the client nor a description has named one. */
+  /** The parameters' type ids, with 0 where the client declared none and no Describe has inferred one yet. */
   oids: readonly number[];
   readonly bytes: number;
-  /** Those of its first description or run. A client may keep them, so they hold for every later run. */
+  /** The result columns from the first Describe or Execute. Clients cache them, so every later run must match. */
   columns?: readonly Column[];
 }
 
@@ -22,7 +29,7 @@ interface Portal {
   result?: Result;
 }
 
-/** Of the class of warnings: drivers and pools take the codes of other classes for a failure. */
+/** The code is from the class of warnings, because drivers and pools treat the other classes as failures. */
 const BEHIND = new PostgresError(
   "01000",
   "this agent has not caught up with its cluster, so it may lack rows",
@@ -36,7 +43,7 @@ export class Session {
   readonly #statements = new Map<string, Prepared>();
   readonly #portals = new Map<string, Portal>();
   #running = new AbortController();
-  /** Idle, in a transaction, or in a failed one. */
+  /** The transaction status: idle (I), in a transaction (T), or in a failed transaction (E). */
   #status: "I" | "T" | "E" = "I";
 
   constructor(agent: PostgresAgent, wire: Wire, caller: Caller) {
@@ -45,7 +52,7 @@ export class Session {
     this.#caller = caller;
   }
 
-  /** Ends the queries that are running now. */
+  /** Cancels the queries that are currently running. */
   cancel(): void {
     this.#running.abort();
     this.#running = new AbortController();
@@ -162,7 +169,7 @@ export class Session {
     return (await this.#resultOf(portal))?.send(this.#wire, portal.formats, rowsMax > 0 ? rowsMax : Infinity);
   }
 
-  /** Returns the command's answer. */
+  /** Applies a command such as BEGIN or DEALLOCATE, and returns the tag for the response. */
   #obey({ tag, name }: Extract<Command, { kind: "session" }>): string {
     if (tag === "COMMIT" || tag === "ROLLBACK") {
       const answer = this.#status === "E" ? "ROLLBACK" : tag;
@@ -172,7 +179,7 @@ export class Session {
     if (/^(SAVEPOINT|RELEASE|ROLLBACK TO)$/.test(tag) && this.#status === "I") {
       throw new PostgresError("25P01", `${tag} can only be used in transaction blocks`, "Send BEGIN first.");
     }
-    // A transaction changes nothing, so a savepoint has nothing to keep but that it has not failed.
+    // Transactions never write, so rolling back to a savepoint only has to clear the failed status.
     if (tag === "ROLLBACK TO") {
       this.#status = "T";
       return "ROLLBACK";
@@ -199,12 +206,15 @@ export class Session {
     return portal.result;
   }
 
-  /** The caller is checked each time, since a pool keeps its connections long after a token is revoked. */
+  /**
+   * Authenticates again for each query, because a connection pool keeps its connections long after a token is revoked.
+   */
   async #query(sql: string, request: Request): Promise<Rows> {
     this.#assertUsable();
-    const { signal } = this.#running; // A cancel may arrive during the check.
+    const { signal } = this.#running; // Take the signal first, because a cancel may arrive during authentication.
     const { share, mayReadSecrets } = await this.#agent.admit(this.#caller);
-    // Before the run, since the agent may catch up after the rows were read. A description has no values, and reads no rows.
+    // Check before running the query, because the agent may catch up just after it has read incomplete rows. A request
+    // without values only describes the statement, so it needs no warning.
     if (request.values !== undefined && !this.#agent.hasCaughtUp())
       await this.#wire.send(errorMessage(BEHIND, "WARNING"));
     return this.#agent.query({ sql, params: packed(request) }, { share, mayReadSecrets, signal });
@@ -238,7 +248,7 @@ export class Session {
   }
 }
 
-/** Only a change of the schema can give a statement other columns. */
+/** Remembers a statement's result columns, and throws if they have changed, which only a schema change can cause. */
 function keepColumns(prepared: Prepared, columns: readonly Column[]): void {
   const known = (prepared.columns ??= columns);
   const isSame = ({ name, type }: Column, i: number): boolean => name === known[i]?.name && type === known[i].type;

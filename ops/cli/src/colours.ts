@@ -1,6 +1,8 @@
 /**
- * Colours that text from rows, names and files cannot imitate. Until it is printed, a colour is a mark with a random number of this
- * process. Printing escapes every control character first, and only then turns the marks into the terminal's codes.
+ * Colours the CLI's output in a way that untrusted text cannot imitate. Rows, names and files may contain terminal
+ * escape codes, so `output.ts` escapes every control character before printing, which would also destroy ordinary
+ * colour codes. A colour is therefore written as a placeholder that contains a random id of this process. Placeholders
+ * become terminal codes only after the escaping.
  */
 import { newDbId } from "@patina/system";
 import picocolors from "picocolors";
@@ -12,7 +14,7 @@ function colour(on: number, off: number): (text: string) => string {
   return (text) => (picocolors.isColorSupported ? `${MARK}${on}>${text}${MARK}${off}>` : text);
 }
 
-/** Print the results through `output.ts`. */
+/** These functions wrap text in colour placeholders, so their results must be printed through `output.ts`. */
 export const pc = {
   bold: colour(1, 22),
   dim: colour(2, 22),

@@ -1,6 +1,7 @@
 /**
- * Loads each command only when it is used, so that `patina members` need not load an S3 client. An unknown first word loads all
- * of them, for the help and for suggestions.
+ * Lists the top-level commands of `patina`, and adds them to the argument parser for `program.ts`. A command's module
+ * is imported only when that command runs, so that `patina members`, for example, does not load an S3 client. If the
+ * first argument is not a known command, all commands are loaded, because the help and the suggestions need them.
  */
 import type { Command } from "commander";
 
@@ -15,7 +16,7 @@ const config: Load = async () => (await import("./commands/check.js")).addConfig
 
 const LAST_GROUP = "Get help:";
 
-/** The groups of the help, in the order in which a newcomer needs them. */
+/** The commands, grouped under their help headings in the order in which a newcomer needs them. */
 const GROUPS: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
   "Try Patina:": {
     tour: async () => (await import("./commands/tour.js")).addTour,
@@ -74,13 +75,14 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
   },
 };
 
-/** Adds the command of this word to the program, or all commands if the word is unknown. */
+/** Adds the command named `word` to the program, or all commands if there is no such command. */
 export async function addCommands(program: Command, word: string | undefined): Promise<void> {
   const all = Object.entries(GROUPS).flatMap(([group, loads]) =>
     Object.entries(loads).map(([name, load]) => ({ group, name, load })),
   );
-  // The scripts of `completion` describe all commands.
+  // `completion` needs all commands, because its scripts list them.
   const named = all.filter(({ name }) => name === word && name !== "completion");
+  // Several commands can share a module. The map is keyed by loader, so each module is added only once.
   const groupOf = new Map((named.length > 0 ? named : all).map(({ load, group }) => [load, group]));
   const loaded = await Promise.all([...groupOf].map(async ([load, group]) => ({ group, add: await load() })));
   for (const { group, add } of loaded) add(program.commandsGroup(group));

@@ -1,4 +1,7 @@
-/** The `patina` command: parses the arguments, runs one command and sets the exit status. */
+/**
+ * The entry point of the `patina` command. It parses the arguments and runs one command. If the command throws, this
+ * file prints the error with its hint, and sets the exit status that belongs to the error's code.
+ */
 import { asAppError, ERRORS, EXIT } from "@patina/base";
 import { waitForFarAddresses } from "@patina/system";
 import { CommanderError } from "commander";
@@ -12,11 +15,11 @@ waitForFarAddresses();
 const argv = withObviousMeaning(withCommentsAsSql(process.argv));
 const program = await programFor(argv[2]);
 
-// A reader that closes the pipe early (`| head`) must not end a restore that is under way.
+// A reader that closes the pipe early, such as `head`, must not abort a running restore.
 process.stdout.on("error", (thrown: NodeJS.ErrnoException) => {
   if (thrown.code !== "EPIPE") throw thrown;
 });
-// A registrar or an agent must outlive its log, which may be on a full disk.
+// A registrar or an agent must keep running if its log cannot be written, for example on a full disk.
 process.stderr.on("error", () => undefined);
 
 try {
@@ -24,7 +27,8 @@ try {
 } catch (thrown) {
   process.exitCode = report(thrown);
 }
-// Commands without a connection do not load the client.
+// Unfinished connection attempts would delay the exit. The check avoids loading the client for commands that opened no
+// connection.
 if (process.getActiveResourcesInfo().includes("TCPSocketWrap"))
   (await import("@patina/api/client")).dropOpeningConnections();
 

@@ -1,6 +1,7 @@
 /**
- * Output of all commands: the result goes to stdout, as a table or as JSON, and everything else to stderr. Control characters are
- * shown as escapes, since rows, names and files may hold commands for the terminal.
+ * Prints the output of all commands. Results go to stdout, as a table or as JSON, and progress and warnings go to
+ * stderr. Control characters are printed as escapes, because rows, names and files could otherwise send commands to the
+ * user's terminal.
  */
 import { printable, printableJson, printableLines } from "@patina/base";
 import { type Priority, withPriority } from "@patina/system";
@@ -9,7 +10,10 @@ import { pc, withColours, withoutColours } from "./colours.js";
 
 export type OutputFormat = "table" | "json";
 
-/** A wider cell is printed whole, but does not widen its column: one large value would otherwise be paid for in every row. */
+/**
+ * A wider cell is printed in full, but does not widen its column. Otherwise one large value would add padding to every
+ * row.
+ */
 const COLUMN_WIDTH_MAX = 120;
 
 /** Prints `json`, or the same data as a table. */
@@ -47,7 +51,7 @@ export function note(text: string, priority?: Priority): void {
   process.stderr.write(priority === undefined ? lines : withPriority(priority, lines));
 }
 
-/** `1 row`, `2 rows`. */
+/** Formats a count with its noun, such as `1 row` or `2 rows`. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
@@ -61,7 +65,10 @@ function cell(value: unknown): string {
   return printable(typeof value === "string" ? value : JSON.stringify(value));
 }
 
-/** The columns that a terminal gives to the text: two for most Chinese characters and emoji, none for accents. */
+/**
+ * Returns the text's width in terminal columns. Most Chinese characters and emoji take two, and combining accents take
+ * none.
+ */
 function widthOf(coloured: string): number {
   const text = withoutColours(coloured);
   if (!/[^ -~]/.test(text)) return text.length;

@@ -1,4 +1,8 @@
-/** Puts the command line together: its commands, their help, and the rules that all of them share. */
+/**
+ * Builds the Commander program for `patina`. It adds the commands, and gives each one its help examples, suggestions
+ * for usage errors, and the check against conflicting regions. `main.ts` runs the program, and the manual's command
+ * reference is generated from it.
+ */
 import { readFileSync } from "node:fs";
 import { Command } from "commander";
 import { addCommands } from "./commands.js";
@@ -16,7 +20,7 @@ const STATUS_HELP = `
 Exit status: 0 done · 1 failed · 2 usage · 3 not there · 4 unreachable · 5 no fleet named · 6 conflict · 7 check found something wrong · 70 internal
 20–41 an object store or its key, a status each (ops/guide/reference/errors.md)`;
 
-/** With a known first `word`, the program has only that command. */
+/** `word` is the first command-line argument. If it names a command, only that command is loaded. */
 export async function programFor(word: string | undefined, complain: (text: string) => void = note): Promise<Command> {
   const program = new Command("patina")
     .description("Patina is a multi-region service discovery system.")

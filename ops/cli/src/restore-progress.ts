@@ -1,4 +1,7 @@
-/** Shows the progress of a restore on stderr: a bar in a terminal, else JSON lines. */
+/**
+ * Shows the progress of a restore or rollback on stderr, with the transfer rate and the remaining time. It draws a
+ * progress bar on a terminal, and prints JSON lines otherwise.
+ */
 import type { Progress } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
 import { SingleBar } from "cli-progress";
@@ -11,13 +14,16 @@ export interface RestoreProgress {
 
 const LINE_EVERY_MS = 1000;
 
-/** A dry run's table is for a person, also in a pipe, and lines of JSON would bury it. */
+/**
+ * Chooses the display. A dry run with text output and no terminal shows no progress, because JSON lines would bury its
+ * plan.
+ */
 export function restoreProgress(output: OutputFormat, isDryRun: boolean): RestoreProgress {
   if (output === "table" && process.stderr.isTTY) return new Bar();
   return output === "table" && isDryRun ? { show: () => undefined, end: () => undefined } : new Lines();
 }
 
-/** Null until the first further bytes arrive, since the first report may include bytes of an earlier attempt. */
+/** Both values are null until bytes arrive after the first report, which may include bytes from an earlier attempt. */
 interface Pace {
   readonly bytesPerSecond: number | null;
   readonly remainingS: number | null;

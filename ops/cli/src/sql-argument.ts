@@ -1,12 +1,15 @@
-/** The SQL of `patina query` and `patina exec`, from the command line or from standard input. */
+/**
+ * Reads the SQL statement for `patina query` and `patina exec`. It comes from the command-line argument, or from
+ * standard input if the argument is missing or `-`.
+ */
 import { AppError } from "@patina/base";
 import { decodeText } from "@patina/system";
 
-/** An agent takes no longer request. */
+/** An agent rejects larger requests. */
 const INPUT_BYTES_MAX = 8 << 20;
 const HINT = "Give one statement in quotes, or pipe it in: patina query --region iad < query.sql";
 
-/** Throws `bad-request`. */
+/** Throws `bad-request` if the SQL is missing, too large or not valid text. */
 export async function sqlOf(argument: string | undefined): Promise<string> {
   if (argument !== undefined && argument !== "-") return argument;
   if (argument === undefined && process.stdin.isTTY)

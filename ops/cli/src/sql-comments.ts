@@ -1,6 +1,9 @@
-/** Lets `patina query` and `patina exec` take SQL that begins with a comment. */
+/**
+ * Lets `patina query` and `patina exec` accept SQL that begins with a `--` comment. The argument parser would mistake
+ * such SQL for an option, so `main.ts` passes the arguments through this function first.
+ */
 
-/** Such SQL would be read as an option, so it gets a space in front. */
+/** Prefixes a space to each argument that starts with `--` and has a line break, except for the values of `--param`. */
 export function withCommentsAsSql(argv: readonly string[]): string[] {
   const isSqlCommand = ["query", "exec"].includes(argv[2] ?? "");
   return argv.map((word, at) => {

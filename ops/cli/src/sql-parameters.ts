@@ -1,14 +1,18 @@
 /**
- * Gives the values of `-p` their types, since a command line has only text. `null` is null, JSON quotes make text, and a number is a
- * number unless that would lose how it is written: `007` is text, and so is `1.10` for a column of text.
+ * Converts the `-p` values of `patina query` and `patina exec` from command-line text into typed SQL parameters. `null`
+ * becomes NULL, a value in JSON quotes is text, and a plain number is a number. A value stays text if converting it
+ * would lose its spelling: `007` is always text, and `1.10` is text if it is stored in or compared with a text column.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, exactInteger, exactReal, plainNumber } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Token } from "@patina/database";
 
-/** Throws `bad-request` at once for bad quotes. The result asks an agent for its schema only if a value depends on its column,
- * and throws `bad-request` if it then has no agent of the region. */
+/**
+ * Returns a function that produces the typed values. That function fetches the schema only if a value's type depends on
+ * its column, and throws `bad-request` if it has no client for the region then. Invalid quotes throw `bad-request`
+ * immediately.
+ */
 export function parametersOf(
   sql: string,
   texts: readonly string[] = [],
@@ -24,11 +28,17 @@ export function parametersOf(
     }
     const schema = await client.call(API.getSchema);
     const forText = await textParameters(sql, schema.sql);
-    return texts.map((text, i) => (values[i] !== undefined ? values[i] : forText.has(i + 1) ? text : numberOf(text)));
+    return texts.map((text, i) => {
+      if (values[i] !== undefined) return values[i];
+      return forText.has(i + 1) ? text : numberOf(text);
+    });
   };
 }
 
-/** Undefined for a number that would be printed differently. */
+/**
+ * Converts a value whose type is clear without the schema. Returns undefined for a number such as `1.10`, which would
+ * not print back the same.
+ */
 function evidentValue(text: string): unknown {
   if (text === "null") return null;
   if (/^-?(0|[1-9]\d*)(\.\d+)?$/.test(text)) return plainNumber(text);
@@ -51,9 +61,9 @@ function numberOf(text: string): bigint | number {
   });
 }
 
-/** The numbers of the parameters that are stored in a column of text, or compared with one. */
+/** Returns the 1-based positions of the parameters that are stored in a text column or compared with one. */
 async function textParameters(sql: string, schemaSql: string): Promise<Set<number | undefined>> {
-  // Loaded on demand: it takes as long as the rest of the command.
+  // This package is loaded on demand, because loading it takes as long as the rest of the command.
   const { assignmentsOf, kindOf, nameOf, numberParameters, parseSchema, tokenize } = await import("@patina/database");
   const tokens = tokenize(sql);
   const mentioned = new Set(tokens.map((token) => nameOf(token)?.toLowerCase()));
@@ -71,7 +81,10 @@ async function textParameters(sql: string, schemaSql: string): Promise<Set<numbe
   return new Set([...stored, ...compared].map((token) => numbers.get(token)));
 }
 
-/** The `name` in `name = ?`, `name NOT IN (?, ?)`, `? = name` and the like. */
+/**
+ * Finds the token that the parameter at index `at` is compared with: `name` in `name = ?`, `name NOT IN (?, ?)` or `? =
+ * name`.
+ */
 function comparedWith(tokens: readonly Token[], at: number): Token | undefined {
   const isOperator = (i: number): boolean => /^([=<>!]|IS|NOT|IN|LIKE|GLOB)$/.test(tokens[i]?.value ?? "");
   const step = isOperator(at + 1) ? 1 : -1;

@@ -1,13 +1,18 @@
 /**
- * What Patina does with each part of Consul's discovery API. The manual's page is generated from this table, and a test sends each entry.
- * The fields and the scopes come from the tables that the agents use, so the two cannot disagree.
+ * A table of how Patina treats each field, parameter, header and DNS name of Consul's discovery API. Each is `carried`
+ * (supported), `harmless` (ignored without affecting lookups) or `unsupported`. The manual's compatibility page is
+ * generated from this table, and a test sends a request for each entry. The entries for fields and for scopes, such as
+ * namespaces, are derived from the tables that the agents use, so the two cannot disagree.
  */
 import { CHECK_FIELDS, type Fields, plainKey, SERVICE_FIELDS } from "./fields.js";
 import { carried, harmless, LISTED_FIELDS, type Treatment, unsupported } from "./listed-fields.js";
 import { SCOPES } from "./scopes.js";
 
 export interface Entry extends Treatment {
-  /** A `reported` part is ignored, and the registrar says so. A `refused` one gets status 400. An `unanswered` name gets no records. */
+  /**
+   * What happens if a client uses the feature. `reported`: it is ignored with a warning from the registrar. `refused`:
+   * the request gets status 400. `unanswered`: the DNS name has no records.
+   */
   readonly reaction?: "reported" | "refused" | "unanswered";
 }
 

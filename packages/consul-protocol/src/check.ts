@@ -1,4 +1,8 @@
-/** A health check as Consul's requests and files describe it. */
+/**
+ * Parses and validates a health check definition in Consul's format, and fills in the defaults. The registrar uses this
+ * for API requests, service files and container labels. A definition's `dialect` says where it came from, and so
+ * whether Consul's or Patina's defaults apply. Fields that Patina ignores are returned as warnings in `unfollowed`.
+ */
 import { durationMs } from "@patina/base";
 import { parseAddress } from "@patina/endpoints";
 import { z } from "zod";
@@ -10,10 +14,10 @@ export type CheckStatus = (typeof CHECK_STATUSES)[number];
 
 export interface Check {
   readonly id: string;
-  /** Empty if it has none. */
+  /** The display name, or empty if the check has none. */
   readonly name: string;
   readonly notes: string;
-  /** With `ttl`, the service itself reports within each interval. */
+  /** A `ttl` check is not probed. The service itself must send an update within each interval. */
   readonly kind: "http" | "tcp" | "grpc" | "ttl";
   /** A URL, `HOST:PORT`, or for gRPC `HOST:PORT/SERVICE`. A path, or nothing, refers to the service's own address. */
   readonly target: string;
@@ -22,20 +26,21 @@ export interface Check {
   readonly method: string;
   readonly headers: Readonly<Record<string, string[]>>;
   readonly body: string;
+  /** Whether an HTTP redirect is followed, counts as passing, or counts as failing. */
   readonly redirects: "follow" | "pass" | "fail";
-  /** For TCP and gRPC. */
+  /** Whether a TCP or gRPC check uses TLS. For HTTP, the URL decides. */
   readonly usesTls: boolean;
   readonly isTlsVerified: boolean;
-  /** Empty for the target's host. */
+  /** The server name for TLS, or empty to use the target's host. */
   readonly tlsName: string;
   readonly initial: CheckStatus | undefined;
-  /** So many results in a row change the status. */
+  /** These three thresholds are the numbers of consecutive results that change the status. */
   readonly successesToPass: number;
   readonly failuresToWarn: number;
   readonly failuresToFail: number;
-  /** The very first result sets the status, whatever the three numbers are. */
+  /** If true, the very first result sets the status, regardless of the thresholds. */
   readonly isFirstResultFinal: boolean;
-  /** The rest of an output is dropped. */
+  /** A longer output is truncated. */
   readonly outputCharsMax: number;
   /** A service that fails the check for this long is removed. */
   readonly removeAfterMs: number | undefined;
@@ -43,7 +48,7 @@ export interface Check {
 
 /** A check that is defined outside a service. */
 export interface SeparateCheck {
-  /** Empty for a check of the node, which counts for all its services. */
+  /** The service that the check applies to, or empty if it applies to all services of the node. */
   readonly serviceId: string;
   readonly check: Check;
 }
@@ -51,12 +56,14 @@ export interface SeparateCheck {
 const CONSUL_DEFAULTS = { timeoutMs: 10_000, failuresToFail: 1, redirects: "follow" } as const;
 const PATINA_DEFAULTS = { timeoutMs: 2000, failuresToFail: 3, redirects: "pass" } as const;
 const INTERVAL_MS = 10_000;
-/** With this interval, three failures take a crashed service out of the lists within ten seconds. */
+/** Patina's default interval, with which three failures take a crashed service out of traffic within ten seconds. */
 const UNTUNED_INTERVAL_MS = 3000;
-/** As in Consul, a shorter time counts as this one, so that a service that starts slowly is not lost. */
+/**
+ * As in Consul, `removeAfterMs` is raised to this minimum, so that a service which starts slowly is not deregistered.
+ */
 const REMOVE_AFTER_MIN_MS = 60_000;
 const OUTPUT_CHARS_MAX = 4096;
-/** The longest is Go's, about 292 years. */
+/** The maximum is Go's longest duration, about 292 years. */
 const [DURATION_MIN_MS, DURATION_MAX_MS] = [100, 2 ** 63 / 1e6];
 
 /** Go clients may send a number of nanoseconds, and 0 for none. */
@@ -110,7 +117,10 @@ const schema = z.object({
   deregistercriticalserviceafter: duration,
 });
 
-/** A check inside a service. Throws an error with status 400. */
+/**
+ * Parses a check inside a service definition. `usualId` is its default id. Throws an error with status 400 if it is
+ * invalid.
+ */
 export function readCheck(
   document: unknown,
   usualId: string,
@@ -122,7 +132,7 @@ export function readCheck(
   return { check: checkFrom(fields, id, dialect), unfollowed };
 }
 
-/** Throws an error with status 400. */
+/** Parses a check that is defined outside any service. Throws an error with status 400 if it is invalid. */
 export function readSeparateCheck(document: unknown, dialect: Dialect): SeparateCheck & { unfollowed: string[] } {
   const unfollowed = unfollowedFields(document, SEPARATE_CHECK_FIELDS, dialect);
   const fields = checkFields(document, unfollowed);
@@ -133,7 +143,7 @@ export function readSeparateCheck(document: unknown, dialect: Dialect): Separate
   return { serviceId: fields.serviceid, check, unfollowed };
 }
 
-/** A check that an earlier release has saved lacks some fields. */
+/** Fills in the fields that are missing from a check which an earlier release saved. */
 export function completeCheck(saved: Pick<Check, "id"> & Partial<Check>): Check {
   const { check } = readCheck({ tcp: true }, saved.id, "request");
   return { ...check, ...saved, removeAfterMs: atLeastAMinute(saved.removeAfterMs) };
@@ -147,7 +157,10 @@ export function parsed<T>(shape: z.ZodType<T>, document: unknown, noun: string):
   throw new ConsulError(400, `Invalid ${noun}: ${issues.join("; ")}`);
 }
 
-/** Throws an error with status 400. A check without a kind has often misspelt it, so that error has the unfollowed fields. */
+/**
+ * Validates a check's fields, and requires exactly one kind. A missing kind is often a misspelt field, so that error
+ * also lists the ignored fields.
+ */
 function checkFields(document: unknown, unfollowed: readonly string[]): z.output<typeof schema> {
   const fields = parsed(schema, document, "check");
   const kinds = (["http", "tcp", "grpc", "ttl"] as const).filter((kind) => fields[kind] !== undefined);
@@ -159,7 +172,9 @@ function checkFields(document: unknown, unfollowed: readonly string[]): z.output
 function checkFrom(it: z.output<typeof schema>, id: string, dialect: Dialect): Check {
   const usual = dialect === "patina" ? PATINA_DEFAULTS : CONSUL_DEFAULTS;
   const failuresToFail = Math.max(1, it.failuresbeforecritical ?? usual.failuresToFail);
-  const probed = it.http === undefined ? (it.grpc === undefined ? "tcp" : "grpc") : "http";
+  const kindUnlessHttp = it.grpc === undefined ? "tcp" : "grpc";
+  const probed = it.http === undefined ? kindUnlessHttp : "http";
+  const explicitRedirects = it.disableredirects === true ? "fail" : "follow";
   return {
     id,
     name: it.name,
@@ -171,7 +186,7 @@ function checkFrom(it: z.output<typeof schema>, id: string, dialect: Dialect): C
     method: it.method,
     headers: it.header,
     body: it.body,
-    redirects: it.disableredirects === undefined ? usual.redirects : it.disableredirects ? "fail" : "follow",
+    redirects: it.disableredirects === undefined ? usual.redirects : explicitRedirects,
     usesTls: probed === "grpc" ? it.grpcusetls : it.tcpusetls,
     isTlsVerified: !it.tlsskipverify,
     tlsName: it.tlsservername,
@@ -185,7 +200,10 @@ function checkFrom(it: z.output<typeof schema>, id: string, dialect: Dialect): C
   };
 }
 
-/** A timeout or a number of failures was chosen with the longer interval in mind, so such a check keeps that interval. */
+/**
+ * A check that sets its own timeout or failure threshold gets the longer default interval, because those values were
+ * chosen with it in mind.
+ */
 function defaultIntervalMs(it: z.output<typeof schema>, dialect: Dialect): number {
   const isTuned = [it.timeout, it.failuresbeforewarning, it.failuresbeforecritical].some((set) => set !== undefined);
   return dialect === "patina" && !isTuned ? UNTUNED_INTERVAL_MS : INTERVAL_MS;
@@ -195,7 +213,7 @@ function atLeastAMinute(ms: number | undefined): number | undefined {
   return ms === undefined ? undefined : Math.max(ms, REMOVE_AFTER_MIN_MS);
 }
 
-/** Go reads `:80` as a port of this host. */
+/** Expands `:80` to `localhost:80`, which is how Go reads it. */
 function withHost(target: string): string {
   return target.replace(/^:(?=\d+(\/|$))/, "localhost:");
 }

@@ -1,23 +1,31 @@
 /**
- * Every field of Consul's definitions of services and checks, and what Patina does with it. Consul ignores case and underscores in the
- * names of fields, and so does this.
+ * Lists every field of Consul's service and check definitions, and says whether Patina honours it ("follows" it),
+ * ignores it with a warning, or rejects the definition. The parsers in `service.ts` and `check.ts` use these tables, so
+ * that users who move from Consul learn which of their settings have no effect. As in Consul, case and underscores in
+ * field names are ignored.
  */
 import { quoted } from "@patina/base";
 import { ConsulError } from "./http.js";
 
-/** Who wrote a definition. Patina's own files and labels have its own defaults; requests and Consul's files have Consul's. */
+/**
+ * Where a definition came from. Patina's own files and labels use Patina's defaults; requests and Consul's files use
+ * Consul's.
+ */
 export type Dialect = "request" | "consul-file" | "patina";
 
 type Handling =
   | { readonly kind: "followed" }
-  /** Followed in one kind of check, and reported in the others. */
+  /** The field is honoured in one kind of check, and ignored with a warning in the others. */
   | { readonly kind: "of-kind"; readonly check: "http" | "tcp" | "grpc" }
-  /** The definition is used without the field, and the field is reported. A value in `usual` changes nothing. */
+  /**
+   * The field is ignored with a warning. There is no warning if its value matches `usual`, or outside the dialects in
+   * `only`.
+   */
   | { readonly kind: "reported"; readonly why: string; readonly usual?: RegExp; readonly only?: readonly Dialect[] }
-  /** Without the field, a dead service would pass. */
+  /** The definition is rejected, because ignoring the field would make a dead service look healthy. */
   | { readonly kind: "refused"; readonly why: string };
 
-/** The check may be right for Consul, but Patina cannot run its kind. */
+/** The error for a check that may be valid in Consul, but is of a kind that Patina cannot run. */
 export class UnsupportedCheck extends ConsulError {}
 
 export type Fields = Readonly<Record<string, Handling>>;
@@ -106,10 +114,13 @@ export const SEPARATE_CHECK_FIELDS: Fields = { ...CHECK_FIELDS, id: FOLLOWED, se
 
 /** Go clients send unset fields as null, "", "0s" or {}. */
 const UNSET = ["null", '""', '"0s"', "{}"];
-/** With these values, a field that Patina lacks asks for nothing. */
+/** Values that turn a field off, so that ignoring the field changes nothing and needs no warning. */
 const IDLE = [...UNSET, "false", "0", "[]"];
 
-/** One sentence for each field that is not followed, without its value, which may be secret. Throws status 400 for a refused one. */
+/**
+ * Returns a warning for each ignored field, without its value, which may be secret. Throws status 400 for a rejected
+ * field.
+ */
 export function unfollowedFields(document: unknown, fields: Fields, dialect: Dialect): string[] {
   if (!isRecord(document)) return [];
   const set = Object.keys(document).filter((name) => !UNSET.includes(JSON.stringify(document[name])));
@@ -132,6 +143,7 @@ export function unfollowedFields(document: unknown, fields: Fields, dialect: Dia
   });
 }
 
+/** Normalises an object's field names, and drops the fields that are unset. */
 export function plainKeys(value: unknown): unknown {
   if (!isRecord(value)) return value;
   const set = Object.entries(value).filter(([, field]) => !UNSET.includes(JSON.stringify(field)));

@@ -1,4 +1,8 @@
-/** Consul's manners over HTTP: errors as plain text, one method for each route, and the headers of every answer. */
+/**
+ * HTTP helpers that make a server respond as Consul does. The agent's Consul listener and the registrar both build
+ * their routes with them. Errors are sent as plain text, each route accepts one method, and responses carry Consul's
+ * usual headers.
+ */
 import { asAppError, ERRORS } from "@patina/base";
 import { type Context, Hono } from "hono";
 import { foreignScopes } from "./scopes.js";
@@ -6,7 +10,10 @@ import { foreignScopes } from "./scopes.js";
 export const USUAL_HEADERS = { vary: "Accept-Encoding", "x-consul-default-acl-policy": "allow" };
 const TEXT = { "content-type": "text/plain; charset=utf-8" };
 const NEEDS_CONSENSUS = /^\/v1\/(kv|txn|session|acl)(\/|$)/;
-/** The local agent's routes are not among these, since a program must be able to read back what it has registered. */
+/**
+ * The lookups that are rejected if they name a namespace, partition or peer that Patina lacks. The `/v1/agent/` routes
+ * are exempt, because a client must be able to read back what it has registered.
+ */
 const LOOKUP = /^\/v1\/(catalog|health)\/(service|node|checks|state)/;
 
 export class ConsulError extends Error {
@@ -20,7 +27,7 @@ export class ConsulError extends Error {
 
 export type Handler = (c: Context) => Response | Promise<Response>;
 
-/** `admit` throws for a caller that is refused. */
+/** Creates an app with Consul's error handling. `admit` runs before every route, and throws to reject the caller. */
 export function consulApp(admit: (c: Context) => Promise<void> | void): Hono {
   const app = new Hono();
   app.use(async (c, next) => {

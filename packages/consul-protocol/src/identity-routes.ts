@@ -1,4 +1,8 @@
-/** The routes with which clients find out whom they talk to, and whether it runs. */
+/**
+ * Imitates the routes with which Consul's clients identify their agent and check that it is up: `/v1/agent/self`,
+ * `/v1/status/leader` and `/v1/status/peers`. Many clients call these before anything else. The responses describe a
+ * healthy Consul cluster with this host as its only server.
+ */
 import { formatAddress } from "@patina/endpoints";
 import type { Hono } from "hono";
 import { nodeId } from "./shapes.js";
@@ -8,7 +12,7 @@ export interface Self {
   /** A region, or `global`, which stands for all regions. */
   readonly datacenter: string;
   readonly node: string;
-  /** Is read for each answer, since a worker's may change. */
+  /** This is read for each response, because a worker's address may change. */
   readonly host: string;
 }
 
@@ -27,7 +31,7 @@ export function addIdentityRoutes(app: Hono, self: Self): void {
   route(app, "GET", "/v1/agent/self", (c) =>
     json(c, { Config, DebugConfig: {}, Coord: null, Member: { ...Member, Addr: self.host }, Stats: {}, Meta: {} }),
   );
-  // Patina has no leader, but clients take an empty one for an outage.
+  // Patina has no leader, but clients treat an empty leader as an outage.
   const leader = (): string => formatAddress(self.host, 8300);
   route(app, "GET", "/v1/status/leader", (c) => json(c, leader()));
   route(app, "GET", "/v1/status/peers", (c) => json(c, [leader()]));

@@ -1,6 +1,8 @@
 /**
- * The parts of Consul's HTTP API that an agent's listener and the registrar share: errors, shapes, and definitions of services and
- * checks. It only parses and describes, and must not serve a request or run a check.
+ * This package has the parts of Consul's HTTP API that two programs share: the agent, which serves Consul's lookups,
+ * and the registrar (`patina register`), which accepts Consul's registrations. It contains error handling, response
+ * formats, and the parsers for service and check definitions. It only parses and describes, and must not run a server
+ * or a health check itself.
  */
 export { BOUNDARY, type Entries, type Entry } from "./boundary.js";
 export { consulApp, ConsulError, empty, json, jsonText, route, USUAL_HEADERS } from "./http.js";

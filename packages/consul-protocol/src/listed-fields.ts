@@ -1,10 +1,14 @@
-/** What Patina does with each field that Consul lists for a service, a check or a node. The fields are those of Consul's Go client 1.35. */
+/**
+ * Classifies each field that Consul's API returns for a service, a check or a node, by what happens to it in a move to
+ * Patina. A field is either carried over, dropped harmlessly, or unsupported. The fields are those of Consul's Go
+ * client 1.35. `fields.ts` has the equivalent tables for the definitions that clients register.
+ */
 import { SCOPES } from "./scopes.js";
 
 export interface Treatment {
-  /** Ignoring a `harmless` part sends no caller to another machine. Ignoring an `unsupported` one may. */
+  /** Dropping a `harmless` field never changes which machine a client reaches. Dropping an `unsupported` one may. */
   readonly support: "carried" | "harmless" | "unsupported";
-  /** A clause without a final full stop. It may be empty for a carried part. */
+  /** An explanation for users, as a clause without a full stop. It may be empty for a carried field. */
   readonly note: string;
 }
 

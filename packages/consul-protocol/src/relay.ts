@@ -1,6 +1,7 @@
 /**
- * A registrar passes the reads of Consul's clients on to its agent's API. The answer is wrapped, so that Consul's statuses and the API's own
- * refusals cannot be confused.
+ * The envelope for a Consul response that travels through Patina's own API. A registrar forwards lookups from Consul's
+ * clients to its agent, and gets the response back in this form. Wrapping it keeps Consul's status codes from being
+ * confused with errors of Patina's API.
  */
 
 export interface RelayedAnswer {
@@ -9,7 +10,7 @@ export interface RelayedAnswer {
   readonly body: string;
 }
 
-/** Keeps the headers that belong to the answer, and not those of the connection. */
+/** Wraps a response. It keeps the headers that describe the content, and drops those of the connection. */
 export async function relayed(response: Response): Promise<RelayedAnswer> {
   const headers = Object.fromEntries([...response.headers].filter(([name]) => /^(x-|content-type|vary)/.test(name)));
   return { status: response.status, headers, body: await response.text() };

@@ -1,4 +1,8 @@
-/** Finds the parts of a request that select services outside the default namespace of the local cluster, which is all that Patina has. */
+/**
+ * Detects Consul requests that select a scope that Patina does not have: a peer cluster, a sameness group, or a
+ * namespace or partition other than the default. Patina has only the default namespace of the local cluster. If it
+ * ignored `?ns=staging`, for example, the client would silently get the wrong services.
+ */
 import type { HonoRequest } from "hono";
 
 interface Scope {
@@ -27,7 +31,9 @@ export const SCOPES: Readonly<Record<"peer" | "group" | "namespace" | "partition
   },
 };
 
-/** `part` names the parameter or the header. */
+/**
+ * Returns each unsupported scope that a request selects. `part` names the parameter or header, for use in a message.
+ */
 export function foreignScopes(request: HonoRequest): { readonly part: string; readonly why: string }[] {
   return Object.values(SCOPES).flatMap((scope) => {
     if (scope === SCOPES.namespace && request.path === "/v1/catalog/nodes") return []; // Nodes belong to no namespace.

@@ -1,4 +1,8 @@
-/** A service as Consul's requests and files describe it. */
+/**
+ * Parses a service definition in Consul's format, from a registration request or a configuration file, into a
+ * `Service`. The registrar turns that into a machine's row, and runs its checks. Invalid definitions are rejected with
+ * status 400, and fields that Patina ignores produce warnings.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { appNameProblem } from "@patina/base";
 import { isReservedTag, parseAddress } from "@patina/endpoints";
@@ -12,14 +16,17 @@ import { weighed } from "./weights.js";
 export interface Service {
   readonly id: string;
   readonly app: string;
-  /** Empty for the worker's address. */
+  /** The service's address, or an empty string to use the worker's address. */
   readonly host: string;
   readonly port: number | undefined;
-  /** The weight is a reserved tag among them. */
+  /** The service's tags. Its weight is stored among them as a reserved tag. */
   readonly tags: readonly string[];
-  /** Only for answers: Consul's `Weights.Warning` has no effect. */
+  /** Consul's `Weights.Warning`. It has no effect, and is kept only to be echoed in responses. */
   readonly warningWeight?: number;
-  /** Only for the local agent's answers, if any of them is unusual. Nomad registers a service again while they differ from its own. */
+  /**
+   * The original values of fields that Patina ignores or rewrites, if any of them is unusual. The local agent routes
+   * echo them, because Nomad keeps re-registering a service for as long as they differ from what it sent.
+   */
   readonly asRegistered?: {
     readonly tags: readonly string[];
     readonly taggedAddresses: Readonly<Record<string, { readonly Address: string; readonly Port: number }>>;
@@ -29,10 +36,10 @@ export interface Service {
   readonly checks: readonly Check[];
 }
 
-/** A service with more is refused. */
+/** A service with more checks is rejected. */
 const CHECKS_MAX = 16;
 
-/** Earlier releases ignored these fields, so a bad value refuses nothing. */
+/** Earlier releases ignored `ports` and tagged addresses, so an invalid value must not get the service rejected. */
 const namedPorts = z
   .array(z.preprocess(plainKeys, z.object({ port: z.int().min(1).max(65_535), default: z.boolean().optional() })))
   .catch([]);
@@ -56,7 +63,7 @@ const schema = z.object({
   checks: z.unknown().optional(),
 });
 
-/** `unfollowed` has a sentence for each field that has no effect. Throws an error with status 400. */
+/** `unfollowed` has a warning for each field that has no effect. Throws status 400 for an invalid definition. */
 export function readService(document: unknown, dialect: Dialect): { service: Service; unfollowed: string[] } {
   const fields = parsed(schema, document, "service");
   const { name, id = name, address, port, meta, check = [], checks = [] } = fields;
@@ -67,7 +74,7 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
   const place = address === "" ? { host: "", port: undefined } : parseAddress(address);
   if (place === undefined || ["0.0.0.0", "::"].includes(place.host))
     throw new ConsulError(400, "Invalid service address");
-  // Some clients send a check without any field for none.
+  // Some clients send an empty check to mean that there is none.
   const defined = [check, checks].flat().filter((it) => JSON.stringify(plainKeys(it)) !== "{}");
   if (defined.length > CHECKS_MAX) throw new ConsulError(400, `Invalid service: more than ${CHECKS_MAX} checks`);
   const read = defined.map((it, at) =>
@@ -96,13 +103,16 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
   };
 }
 
-/** Of Consul's several ports for one service. */
+/** Picks the port marked as the default, or else the first, from Consul's list of named ports for one service. */
 export function defaultPort(ports: unknown): number | undefined {
   const all = namedPorts.parse(ports);
   return (all.find((it) => it.default) ?? all[0])?.port;
 }
 
-/** Consul adds tagged addresses that repeat the service's own. Patina's catalog has those too, so nothing is lost. */
+/**
+ * Suppresses the warning for tagged addresses that merely repeat the service's address, as those that Consul adds do.
+ * Patina's catalog returns the same ones, so nothing is lost.
+ */
 function handlingOf({ address, port, taggedaddresses }: z.output<typeof schema>): Fields {
   const [given, usual] = [Object.entries(taggedaddresses), tagged(address, { Address: address, Port: port })];
   const areUsual = given.length > 0 && given.every(([tag, value]) => isDeepStrictEqual(value, usual[tag]));

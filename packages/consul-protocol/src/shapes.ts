@@ -1,13 +1,16 @@
-/** Nodes, services and checks in Consul's shapes. Clients crash on a missing field, so all are there. */
+/**
+ * Builds the JSON objects for nodes, services and checks that both the agent and the registrar return to Consul's
+ * clients. Some clients crash on a missing field, so the objects also include fields that mean nothing in Patina.
+ */
 import { hash32 } from "@patina/base";
 import { isIpv4, isIpv6, isReservedTag, weightOf, WEIGHTS } from "@patina/endpoints";
 import type { CheckStatus } from "./check.js";
 import type { Service } from "./service.js";
 
-/** A blocking query replaces the 0 by the index of the answer. */
+/** The 0 is a placeholder, which the code for blocking queries replaces with the response's index. */
 export const INDEXES = { CreateIndex: 1, ModifyIndex: 0 } as const;
 
-/** Traefik finds a machine's checks by this id and the service's, so it must differ between regions. */
+/** Derives a node's UUID. It must differ between regions, because Traefik matches checks by node id and service id. */
 export function nodeId(region: string, name: string): string {
   const hex = [0, 1, 2, 3]
     .map((seed) => (hash32(`${region}/${name}`, seed) >>> 0).toString(16).padStart(8, "0"))
@@ -54,6 +57,7 @@ export function checkOf(
   };
 }
 
+/** Builds Consul's `TaggedAddresses` for the host's IP family. A host name gets none. */
 export function tagged<T>(host: string, value: T): Record<string, T> {
   if (isIpv4(host)) return { lan_ipv4: value, wan_ipv4: value };
   return isIpv6(host) ? { lan_ipv6: value, wan_ipv6: value } : {};

@@ -1,29 +1,37 @@
-/** Reads a service's weight into the reserved tag. Earlier releases ignored weights, so a bad one is reported and refuses nothing. */
+/**
+ * Reads a service's weight, which sets its share of its region's traffic, from a service definition. The weight can be
+ * given in several ways, and is stored in the machine's row as a reserved tag. Earlier releases ignored weights, so an
+ * invalid one only produces a warning, and never gets the service rejected.
+ */
 import { WEIGHT_TAG, WEIGHTS } from "@patina/endpoints";
 import { isRecord, plainKeys } from "./fields.js";
 
 export const WEIGHT_ADVICE = `write a number from ${WEIGHTS.min} to ${WEIGHTS.max}. To take all traffic from a machine, stop it`;
 
 export interface Weighed {
-  /** With at most one tag for the weight. */
+  /** The service's tags, including at most one tag for the weight. */
   readonly tags: string[];
-  /** Consul's `Weights.Warning`, unless it is the usual one. */
+  /** Consul's `Weights.Warning`, or undefined if it has the default value. */
   readonly warningWeight: number | undefined;
+  /** Warnings about values that were ignored. */
   readonly unfollowed: string[];
 }
 
-/** Undefined for a bad weight. Labels and annotations are texts. */
+/** Returns undefined for an invalid weight. Strings are accepted, because labels and annotations are always text. */
 export function readWeight(value: unknown): number | undefined {
   const weight = typeof value === "number" || typeof value === "string" ? Number(value) : NaN;
   return weight >= WEIGHTS.min && weight <= WEIGHTS.max ? weight : undefined;
 }
 
-/** None for the usual weight, so that such a row stays as earlier releases wrote it. */
+/** The default weight gets no tag, so that such a row stays exactly as earlier releases wrote it. */
 export function weightTags(weight: number | undefined): string[] {
   return weight === undefined || weight === WEIGHTS.usual ? [] : [`${WEIGHT_TAG}${weight}`];
 }
 
-/** The first good one counts: the field `weight`, Consul's `Weights.Passing`, the last reserved tag. */
+/**
+ * Uses the first valid one of these: Patina's field `weight` (`own`), Consul's `Weights.Passing`, and the last weight
+ * tag.
+ */
 export function weighed(tags: readonly string[], own: unknown, weights: unknown): Weighed {
   const { passing, warning, unfollowed } = consulWeights(weights);
   const tag = tags.findLast((it) => it.startsWith(WEIGHT_TAG))?.slice(WEIGHT_TAG.length);
@@ -41,7 +49,7 @@ export function weighed(tags: readonly string[], own: unknown, weights: unknown)
 }
 
 function consulWeights(weights: unknown): { passing?: unknown; warning?: unknown; unfollowed: string[] } {
-  // HCL makes a list of a block.
+  // A block in an HCL file is parsed as a list.
   const fields = plainKeys(Array.isArray(weights) ? weights.at(-1) : weights);
   if (fields === undefined) return { unfollowed: [] };
   if (!isRecord(fields)) return { unfollowed: ['"weights" is ignored: it must be an object with "passing"'] };
@@ -51,6 +59,6 @@ function consulWeights(weights: unknown): { passing?: unknown; warning?: unknown
   if (passing === 0 && (warning ?? 0) === 0) return { unfollowed };
   if (![undefined, 0, WEIGHTS.usual, passing].includes(warning))
     unfollowed.push('"weights.warning" is ignored: a machine keeps its weight while a check warns');
-  // Other clients send ones, which must not override a tag.
+  // Other clients send 1 for an unset weight, and that must not override a weight tag.
   return { passing: passing === WEIGHTS.usual ? undefined : passing, warning, unfollowed };
 }

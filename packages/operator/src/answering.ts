@@ -1,4 +1,8 @@
-/** Chooses the agents that answer questions about the whole fleet: its routers, or else its workers. */
+/**
+ * Chooses the agents to which a command sends fleet-wide queries, such as listing all apps. These are normally the
+ * routers. A standalone fleet has one region and no routers, so its workers know the whole fleet. Any other worker
+ * knows only its own region, and its response must not be presented as complete.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -10,21 +14,25 @@ const ASKED_AT_ONCE = 5;
 const ASKED_MAX = 15;
 const TIMEOUT_MS = 2000;
 
+/** The agents to query, and how much of the fleet they know. */
 export interface Answering {
-  /** The best one first. */
+  /** The agents in order of preference. */
   readonly agents: readonly FleetAgent[];
-  /** Their name in a message. */
+  /** How error messages refer to these agents, such as "the global tier". */
   readonly what: string;
   /**
-   * `routers` and the workers of a `standalone` fleet know the whole fleet. Other `workers` know only their region. They can still resolve
-   * an app, because they ask their own routers, and mark an answer that is incomplete.
+   * `routers` and the workers of a `standalone` fleet know the whole fleet. Other `workers` know only their region.
+   * They can still resolve an app, because they query their own routers, and flag an incomplete result.
    */
   readonly kind: "routers" | "standalone" | "workers";
-  /** Why the `workers` may not be the whole fleet. Undefined if none of them has told this caller anything. */
+  /** For `workers`, the reason why they may not know the whole fleet. Undefined if none of them reported its setup. */
   readonly doubt?: AppError;
 }
 
-/** A fleet without known routers counts as standalone only if its workers say so now. No file and no earlier answer decides that. */
+/**
+ * Returns the best available agents, which may know only one region. A fleet without known routers counts as standalone
+ * only if its workers confirm that now, because a file or a cached result may predate its routers.
+ */
 export async function answeringFor(fleet: Fleet): Promise<Answering> {
   const entrance = entranceOf(fleet);
   if (fleet.global.length > 0) {
@@ -42,14 +50,17 @@ export async function answeringFor(fleet: Fleet): Promise<Answering> {
   return { kind: "workers", ...chosen, doubt: routersUnknown(statements.flatMap(({ routers }) => routers)) };
 }
 
-/** For questions that a worker would answer from its own region alone. Throws `region-unreachable` if that may not be the whole fleet. */
+/**
+ * Returns agents that know the whole fleet, for queries that a worker would answer from its own region alone. Throws
+ * `region-unreachable` if the available workers may know only part of it.
+ */
 export async function knowingAll(fleet: Fleet): Promise<Answering> {
   // A caller that needs a tunnel to a worker may still reach the routers directly.
   const answering = fleet.global.length > 0 ? routersIn(fleet) : await answeringFor(fleet);
   if (answering.doubt !== undefined) throw answering.doubt;
   if (answering.kind !== "workers") return answering;
-  // This names the cause, if the workers are down or refuse the caller. A token that may only discover apps cannot read the statement,
-  // and workers check it themselves on the routes that such a token can use.
+  // No worker reported its setup, so retry to get an error with the cause. A denied request is tolerated: a `discover`
+  // token cannot read the setup, and workers do this check themselves on the routes that such a token can use.
   const agent = await findAgent(answering.agents, answering.what);
   const setup = await agent.call(API.getFleet).catch(asAppError);
   if (setup instanceof AppError) {
@@ -60,7 +71,7 @@ export async function knowingAll(fleet: Fleet): Promise<Answering> {
   return { ...answering, kind: "standalone" };
 }
 
-/** A client of an agent that knows the whole fleet. Throws `region-unreachable`. */
+/** Returns a client for an agent that knows the whole fleet. Throws `region-unreachable` if there is none. */
 export async function findFleetAgent(fleet: Fleet): Promise<PatinaClient> {
   const { agents, what } = await knowingAll(fleet);
   return findAgent(agents, what);

@@ -1,9 +1,12 @@
 /**
- * The credentials of a command, from the environment, because they belong to a person and not to a fleet:
+ * Sets up the credentials with which a CLI command authenticates to agents. A credential is valid in only one cluster,
+ * so this file also tracks which cluster each agent URL belongs to. Credentials come from the environment, because they
+ * belong to the user (the "caller") rather than to the fleet:
  *
- *   PATINA_TOKEN, PATINA_TOKEN_<CLUSTER>   a token for every cluster, and one for a region or GLOBAL, which takes precedence
- *   PATINA_IDENTITY                        a directory with certificates of `patina tls client`, one per cluster
- *   PATINA_CA                              further authorities of HTTPS servers
+ *   PATINA_TOKEN              the token to use for any cluster
+ *   PATINA_TOKEN_<CLUSTER>    the token for one region or GLOBAL, which takes precedence
+ *   PATINA_IDENTITY           a directory with one certificate per cluster, from `patina tls client`
+ *   PATINA_CA                 additional CA certificates to trust for HTTPS
  */
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -16,25 +19,31 @@ import { type Fleet, isLocalSocket } from "./fleet-file.js";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Making a signature and checking it cost more than most requests. Agents accept one for a minute. */
+/**
+ * A signature is reused for this long, because creating and checking it costs more than most requests. Agents accept
+ * one for a minute.
+ */
 const SIGN_EVERY_MS = 5000;
 
 /** The cluster of each agent, by its URL. */
 const clusters = new Map<string, string>();
 
-/** Lets clients of this process prove who runs the command. Throws `config-invalid` if the fleet needs files that cannot be read. */
+/**
+ * Makes all API clients in this process use the user's credentials. Throws `config-invalid` if a required file cannot
+ * be read.
+ */
 export function useCaller({ regions, global, identity }: Fleet, env: Environment): void {
   for (const [region, agents] of Object.entries(regions)) for (const { api } of agents) learnApi(api, region);
   for (const { api } of global) learnApi(api, "global");
   const caller = callerIn(identity === undefined ? env : { ...env, PATINA_IDENTITY: identity });
   useIdentity(caller);
-  // At the first request, the same error would look like an agent that is down.
+  // Read the CA files now, because a failure during the first request would look like an agent that is down.
   if ([...clusters.keys()].some((api) => api.startsWith("https:"))) caller?.authorities();
 }
 
 /**
- * Keeps this process's clients to local sockets. Other agents would tell a caller without a credential that they are ready, but not what is
- * wrong with them, which would look like good health.
+ * Restricts this process's clients to local sockets. Without a credential, a remote agent would report that it is ready
+ * but hide its problems, and so would wrongly appear healthy.
  */
 export function useOnlySockets(): void {
   useIdentity({
@@ -48,7 +57,7 @@ export function useOnlySockets(): void {
   });
 }
 
-/** Names the cluster of an agent that is not in the fleet file. */
+/** Records which cluster an agent's URL belongs to, so that requests to it use that cluster's credential. */
 export function learnApi(api: string, cluster: string): void {
   clusters.set(api.replace(/\/$/, ""), cluster);
 }
@@ -56,7 +65,7 @@ export function learnApi(api: string, cluster: string): void {
 function callerIn(env: Environment): Identity | undefined {
   const [dir, ca] = [env["PATINA_IDENTITY"], env["PATINA_CA"]].map((path) => (path === "" ? undefined : path));
   const tokens = Object.entries(env).filter(([name]) => name.startsWith("PATINA_TOKEN"));
-  // `fetch` would refuse it with an error that quotes it, and looks like an outage.
+  // Reject invalid characters here. The error from `fetch` would reveal the token, and look like an outage.
   const [broken] = tokens.find(([, token = ""]) => /[^ -~]/.test(token.trim())) ?? [];
   if (broken !== undefined) {
     throw new AppError("config-invalid", `${broken} has a line break or another character that no token has`, {
@@ -84,12 +93,15 @@ function callerIn(env: Environment): Identity | undefined {
   };
 }
 
-/** The certificate with which a command calls this cluster; undefined if it uses a token, or nothing. */
+/**
+ * Returns the certificate with which the command authenticates to this cluster, or undefined if it uses a token or no
+ * credential.
+ */
 export function certificateFor({ identity }: Fleet, cluster: string, env: Environment): KeyPair | undefined {
   return tokenFor(cluster, env) === undefined ? pairIn(identity ?? env["PATINA_IDENTITY"], cluster) : undefined;
 }
 
-/** The caller as agents would name it, for a record that the command writes itself. */
+/** Returns the user's identity in the form that agents log, for audit records that the command writes itself. */
 export function callerName(fleet: Fleet, cluster: string, env: Environment): string {
   const id = /^patina_([0-9a-f]{16})_/.exec(tokenFor(cluster, env)?.trim() ?? "")?.[1];
   if (id !== undefined) return `token ${id}`;
@@ -98,7 +110,10 @@ export function callerName(fleet: Fleet, cluster: string, env: Environment): str
   return name === undefined ? "anonymous" : clientUri(name);
 }
 
-/** The authorities that the environment names, as PEM; empty without any. Throws `config-invalid`. */
+/**
+ * Returns the CA certificates that the environment names as PEM, or "" if there are none. Throws `config-invalid` if
+ * they cannot be read.
+ */
 export function authoritiesOfCaller(env: Environment): string {
   return callerIn(env)?.authorities() ?? "";
 }

@@ -1,4 +1,8 @@
-/** Checks whether a fleet is consistent: the agents of each cluster have equal digests, and the index matches the regions. */
+/**
+ * Checks whether a running fleet is consistent, for `patina verify`, `patina dev` and `patina tour`. All agents of a
+ * cluster must have the same digest, which is the sum of the hashes of all their rows. The routers' index must also
+ * list exactly the apps that each region has.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
 import type { Fleet, FleetAgent } from "./fleet-file.js";
@@ -35,8 +39,9 @@ export interface IndexCheck {
   readonly apps: number;
   /** Regions that answered. Nothing is reported about the others. */
   readonly answered: readonly string[];
-  /** `app@region:class` entries that only the index has, and those that only the region has. */
+  /** The `app@region:class` entries that the index has, but the region does not. */
   readonly ghosts: readonly string[];
+  /** The entries that a region has, but the index does not. */
   readonly missing: readonly string[];
 }
 
@@ -47,7 +52,7 @@ export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<In
   for (const [region, agents] of Object.entries(fleet.regions)) {
     for (const { api } of agents) {
       const client = new PatinaClient(api, { timeoutMs: 3000 });
-      // A silent agent is passed over soon, but a large region needs time for its list.
+      // A quick liveness probe skips unreachable agents, so that the list of a large region can have a long timeout.
       const document = await client
         .call(API.getLiveness)
         .then(async () => client.call(API.listRegionApps, { timeoutMs: LIST_WITHIN_MS }))
@@ -77,8 +82,8 @@ export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<In
 }
 
 /**
- * Errors of the index that last `withinMs`. Shorter ones are normal, since changes take time to arrive and removals are held
- * down.
+ * Returns the index errors that persist for `withinMs`. Shorter mismatches are normal, because changes take time to
+ * arrive and regions delay removals on purpose.
  */
 export async function lastingIndexErrors(fleet: Fleet, router: PatinaClient, withinMs: number): Promise<IndexCheck> {
   const look = (): Promise<IndexCheck> => checkIndex(fleet, router);
@@ -89,6 +94,7 @@ export function isIndexCorrect({ ghosts, missing }: IndexCheck): boolean {
   return ghosts.length + missing.length === 0;
 }
 
+/** Keeps the earlier errors that still exist, or that could not be rechecked because their region did not respond. */
 function commonErrors(before: IndexCheck, now: IndexCheck): IndexCheck {
   const bothOf = (was: readonly string[], is: readonly string[]): string[] => {
     const found = new Set(is);
@@ -97,7 +103,7 @@ function commonErrors(before: IndexCheck, now: IndexCheck): IndexCheck {
   return { ...now, ghosts: bothOf(before.ghosts, now.ghosts), missing: bothOf(before.missing, now.missing) };
 }
 
-/** The region of `app@region:class`. Apps may contain these characters, regions cannot. */
+/** Extracts the region from `app@region:class`. It searches from the end, because app names may contain `@` and `:`. */
 export function regionOfEntry(entry: string): string {
   return entry.slice(entry.lastIndexOf("@") + 1, entry.lastIndexOf(":"));
 }

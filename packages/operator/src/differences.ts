@@ -1,6 +1,8 @@
 /**
- * Finds the tables and buckets in which the copies of a cluster differ, from the agents' digests. Copies that hold different
- * versions may differ only because replication is under way, so only lasting differences between them are reported.
+ * Locates the differences between a cluster's replicas, for `patina verify`. Agents keep a digest (a sum of row hashes)
+ * for each table, and for each bucket into which the table's rows are divided. An agent's "holdings" are the
+ * transactions that it has received. Replicas with different holdings may just be lagging, so their differences are
+ * reported only if they persist.
  */
 import { PatinaClient } from "@patina/api/client";
 import { must } from "@patina/base";
@@ -13,7 +15,7 @@ type Report = Answer<typeof API.getDigest>;
 export interface DifferingBucket {
   readonly table: string;
   readonly bucket: number;
-  /** The digest of the bucket's rows by agent; null if an agent has none. */
+  /** Each agent's digest of this bucket, or null if the agent has none. */
   readonly sums: Readonly<Record<string, string | null>>;
 }
 
@@ -34,7 +36,10 @@ export async function lastingDifferences(agents: readonly FleetAgent[], withinMs
   return lastingFindings({ look: () => differencesOf(agents), intersect: commonDifferences, isCertain }, withinMs);
 }
 
-/** Agents that differ from the majority in some bucket, which are the suspicious copies. Empty if no bucket has a majority. */
+/**
+ * Returns the agents that differ from the majority in some bucket, and so probably have the damaged replicas. Buckets
+ * without a majority are ignored.
+ */
 export function agentsUnlikeMost({ buckets }: Differences): string[] {
   const odd = new Set<string>();
   for (const { sums } of buckets) {

@@ -1,4 +1,8 @@
-/** Finds an agent that answers, so that commands work while any agent of a cluster is up. */
+/**
+ * Finds a reachable agent in a cluster, so that commands work as long as any of its agents is up. Agents are probed in
+ * order with a short timeout. This file also classifies request errors, so that commands can tell an outage from denied
+ * access.
+ */
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
@@ -14,17 +18,23 @@ import {
 } from "./fleet-file.js";
 
 const PROBE_TIMEOUT_MS = 2000;
-/** Agents that one call may try. */
+/** The maximum number of agents that the returned client tries for one request. */
 const AGENTS_MAX = 3;
 
 let entrance: ReturnType<typeof entranceOf>;
 
-/** Lets errors tell an agent that is down from one that this host cannot reach. */
+/**
+ * Remembers whether the fleet is reached through a tunnel or a local socket. Errors can then say that other agents are
+ * out of reach, instead of claiming that they are down.
+ */
 export function noteEntrance(fleet: Fleet): void {
   entrance = entranceOf(fleet);
 }
 
-/** Returns a client of the first agent that answers, which turns to the next ones if that fails. Throws `region-unreachable` with the errors of all. */
+/**
+ * Returns a client for the first agent that responds, which fails over to the following agents. If none responds,
+ * throws `region-unreachable` with each agent's error. `what` names the cluster in that message.
+ */
 export async function findAgent(agents: readonly FleetAgent[], what: string): Promise<PatinaClient> {
   if (agents.length === 0 && what === GLOBAL_CLUSTER) throw noRouters();
   const tried: string[] = [];
@@ -47,7 +57,7 @@ export function isUnreachable(thrown: unknown): boolean {
   return thrown instanceof AppError && (thrown.code === "region-unreachable" || thrown.code === "agent-unreachable");
 }
 
-/** True if an agent has refused the caller. */
+/** True if an agent rejected the request because of a missing or insufficient credential. */
 export function isDenied({ code }: AppError): boolean {
   return code === "credential-missing" || code === "credential-refused" || code === "right-missing";
 }

@@ -1,6 +1,10 @@
 /**
- * Reads `fleet.json`, which lists the agents of a fleet and their addresses. `patina dev` writes the file, and every other
- * command reads it. For your own fleet, write one by hand with the same keys.
+ * Defines `Fleet`, the list of agents and addresses that commands work with, and reads it from a `fleet.json` file.
+ * `patina dev` writes such a file, and an operator can write one by hand with the same keys. Discovery from one agent's
+ * URL produces the same structure.
+ *
+ * A command that connects through a tunnel or a local socket may reach only the agent at the other end, which is called
+ * an entry agent.
  */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -10,23 +14,26 @@ import { z } from "zod";
 
 const agent = z.object({
   name: z.string(),
-  /** The URL of its HTTP API. */
+  /** The URL of the agent's HTTP API. */
   api: z.url(),
   gossip: z.string().optional(),
-  /** Its data directory if it is on this host. A restore replaces the directory. */
+  /** The agent's data directory, if it is on this host. A restore replaces that directory. */
   node_dir: z.string().optional(),
   config: z.string().optional(),
-  /** Set by discovery: this host reaches the agent only at this URL, as through a tunnel. */
+  /** Set by discovery for an entry agent: the tunnel or socket URL at which this host reaches it. */
   through: z.url().optional(),
 });
 
 const fleetSchema = z.object({
-  /** The supervisor that can stop and start agents. Absent if another service manager runs them. */
+  /**
+   * The URL of the `patina dev` supervisor, which can stop and start agents. Absent if another service manager runs
+   * them.
+   */
   control: z.url().optional(),
   checkpoints: z.string().optional(),
-  /** For clusters with a store of their own. */
+  /** The store URLs of individual clusters, which override `checkpoints`. */
   checkpoints_by_cluster: z.record(z.string(), z.string()).optional(),
-  /** For a signed or encrypted store. PATINA_CHECKPOINT_KEY_FILE takes precedence. */
+  /** The key file of a signed or encrypted store. PATINA_CHECKPOINT_KEY_FILE takes precedence. */
   checkpoint_key_file: z.string().optional(),
   /** A directory with the caller's certificates for this fleet, in place of PATINA_IDENTITY. */
   identity: z.string().optional(),
@@ -37,8 +44,9 @@ const fleetSchema = z.object({
 export type FleetAgent = z.infer<typeof agent>;
 export type Fleet = z.infer<typeof fleetSchema> & {
   /**
-   * Set by discovery for clusters that are down, whose store is only remembered: the stores that running agents or the fleet's directory
-   * name today. A move may have put one of them in its place.
+   * Set by discovery for each cluster that is down. Its store is known only from an earlier discovery, and the fleet
+   * may have moved to another store since. The candidates are the stores that running agents or the fleet directory
+   * name now.
    */
   successors?: Readonly<Record<string, readonly { readonly store: string; readonly keyFile: string | undefined }[]>>;
 };
@@ -72,7 +80,7 @@ export function noFleetAt(file = resolve(DEFAULT_DIR, "fleet.json")): AppError {
 export function agentsOf(fleet: Fleet, region: string): FleetAgent[] {
   const agents = Object.hasOwn(fleet.regions, region) ? fleet.regions[region] : undefined;
   if (agents !== undefined) return must(agents, "agents");
-  // Only the routers know the other regions.
+  // If only a worker is reachable, the region may exist, because only the routers know the other regions.
   const entrance = entranceOf(fleet);
   if (entrance !== undefined && entrance.cluster !== GLOBAL_CLUSTER && fleet.global.length > 0)
     throw outOfReach(entrance, `region ${region}`);
@@ -90,7 +98,7 @@ export function agentsOfCluster(fleet: Fleet, cluster: string): FleetAgent[] {
   return cluster === GLOBAL_CLUSTER ? fleet.global : agentsOf(fleet, cluster);
 }
 
-/** For work that only routers can do. Throws `region-unreachable` if the fleet has none. */
+/** Returns the routers, for work that requires them. Throws `region-unreachable` if the fleet has none. */
 export function routersOf({ global }: Fleet): FleetAgent[] {
   if (global.length === 0) throw noRouters();
   return global;
@@ -104,7 +112,7 @@ export function noRouters(): AppError {
 
 type Entrance = FleetAgent & { readonly cluster: string };
 
-/** The agents that this host reaches, if it cannot reach the others: the end of a tunnel, or those with a local socket. */
+/** Returns the entry agents, with routers first. The list is empty if this host reaches the fleet directly. */
 export function entrancesOf({ regions, global }: Fleet): Entrance[] {
   const clusters = [[GLOBAL_CLUSTER, global] as const, ...Object.entries(regions)];
   return clusters.flatMap(([cluster, own]) =>
@@ -112,7 +120,7 @@ export function entrancesOf({ regions, global }: Fleet): Entrance[] {
   );
 }
 
-/** The entrance that knows most, which is a router if there is one. */
+/** Returns the entry agent that knows most about the fleet, which is a router if there is one. */
 export function entranceOf(fleet: Fleet): Entrance | undefined {
   return entrancesOf(fleet)[0];
 }
@@ -121,7 +129,10 @@ export function isLocalSocket(url: string | undefined): boolean {
   return url?.startsWith("unix:") === true;
 }
 
-/** For a cluster whose silence says nothing, because it is not the entrance's. `more` ends the hint. */
+/**
+ * Returns the error for a cluster that cannot be reached through the entry agent, but may still be running. `more` is
+ * appended to the hint for a tunnel.
+ */
 export function outOfReach({ name, cluster, through }: Entrance, what: string, more = ""): AppError {
   if (isLocalSocket(through)) {
     return new AppError("region-unreachable", `${what} cannot be asked through this host's local socket`, {

@@ -1,6 +1,7 @@
 /**
- * A running fleet as its operator reaches it: its agents, the caller's credentials, comparisons of copies, and moves. It works
- * through the agents' API, and must not need the files of a host.
+ * This package lets the operator's commands work with a running fleet. It finds reachable agents, supplies the user's
+ * credentials, compares replicas, and moves machines between workers. It works through the agents' HTTP API, and must
+ * not depend on the files on an agent's host.
  */
 export { type Answering, answeringFor, findFleetAgent, knowingAll } from "./answering.js";
 export { authoritiesOfCaller, callerName, certificateFor, learnApi, useCaller, useOnlySockets } from "./caller.js";

@@ -1,6 +1,11 @@
 /**
- * Moves a machine to another worker, in its region or in another one. Each step is one transaction in one region, decided from what the regions
- * have at that moment. So an interrupted move continues when it is started again, and two movers cannot both win.
+ * Moves a machine's row to another worker, in the same region or another one, for `patina move` and `patina region
+ * split`. Regions share no transaction, so a move between them takes several steps: the source announces it (`leave`),
+ * the destination inserts the row (`arrive`), the source deletes its row (`depart`), and the move is closed. Until then
+ * the move is "open", and each region records its progress in a note beside the row.
+ *
+ * Each step is one transaction in one region, and is chosen from the regions' current rows and notes. An interrupted
+ * move therefore continues when it is run again, and two competing moves cannot both succeed.
  */
 import { isUntrusted } from "@patina/api/client";
 import { AppError, asAppError, must } from "@patina/base";
@@ -32,9 +37,9 @@ export interface MoveMachine extends MachineKey {
   readonly fleet: Fleet;
   /** The worker that receives the machine. */
   readonly to: string;
-  /** The worker's region, where several regions have a worker of that name. */
+  /** The worker's region, which is needed if several regions have a worker with that name. */
   readonly region?: string | undefined;
-  /** The machine's app, where several apps have a machine of that id. */
+  /** The machine's app, which is needed if several apps have a machine with that id. */
   readonly app?: string | undefined;
   /** Columns that change with the move, usually the address. */
   readonly set: Readonly<Record<string, string>>;
@@ -55,14 +60,20 @@ export interface MovedMachine {
 /** How far a move had come when it failed. */
 interface Progress {
   isOpen: boolean;
-  /** The step that is on its way. */
+  /** The step that has been sent, but not confirmed. */
   sent?: MoveStep | undefined;
 }
 
-/** Their steps share commits. More would only keep the two agents from other work. */
+/**
+ * Concurrent moves share commits, which makes them faster. A higher limit would only keep the two agents from other
+ * work.
+ */
 const MOVED_AT_ONCE_MAX = 16;
 
-/** `patina register` finds its rows by the worker's name, in the id and in the row. */
+/**
+ * Matches the id of a row that `patina register` manages, and captures the worker's name. A registrar recognises its
+ * rows by that name, in both the id and the row.
+ */
 export const REGISTERED = /^([^/]+)\/(?:docker|file|consul)\//;
 
 /** Throws `row-absent`, `region-unreachable`, `bad-request` for a registered row, and `version-mismatch` if another move or machine is in the way. */
@@ -110,7 +121,7 @@ async function moveAmong(answering: readonly Region[], move: MoveMachine): Promi
   return { id: move.id, worker: move.to, region: target.name, row, ...(cancelled && { cancelled }), warnings };
 }
 
-/** Returns what the regions have once the machine is in the target's region. */
+/** Performs steps until the machine is in the destination region, and returns each region's final state. */
 async function takeSteps(
   move: MoveMachine,
   { regions, target, first }: { regions: readonly Region[]; target: Region; first: readonly Found[] },
@@ -135,7 +146,10 @@ async function takeSteps(
   });
 }
 
-/** Even a cancel writes a note in the target's region. An agent checks the caller's right before it refuses a step without an id. */
+/**
+ * Checks for write permission in the destination before the move begins, because even cancelling the move writes a note
+ * there. The probe is an invalid step, which the agent rejects only after it has checked the permission.
+ */
 async function assertMayWrite(target: Region): Promise<void> {
   try {
     await post(target, { kind: "take", id: "" });
@@ -144,11 +158,13 @@ async function assertMayWrite(target: Region): Promise<void> {
   }
 }
 
-/** Cancels a move whose arrival was refused. Returns the error with what has become of the move. */
+/**
+ * Adds the state of the move to an error's hint. If the destination rejected the row, first tries to cancel the move.
+ */
 async function afterFailure(error: AppError, move: MoveMachine, { isOpen, sent }: Progress): Promise<AppError> {
   const { code, message, hint, details, cause } = error;
   const mayBeTaken = sent !== undefined && !isRefusal(error);
-  // The mover's own refusals have their remedies.
+  // An error without `asked_region` was raised here rather than by an agent, and already has a suitable hint.
   if (details["asked_region"] === undefined || !(isOpen || mayBeTaken)) return error;
   const adding = (text: string): AppError =>
     new AppError(code, message, { cause, details, hint: `${hint ?? ""} ${text}`.trim() });
@@ -161,7 +177,10 @@ async function afterFailure(error: AppError, move: MoveMachine, { isOpen, sent }
   return adding(`${state}: repeat the command to continue it, or end it with \`${named(move)} --settle\`.`);
 }
 
-/** The move that the target's region had begun, if the machine now stays there. Its cancel may have been interrupted too. */
+/**
+ * Detects that this move has cancelled an earlier one, in which the machine was leaving the region that is now its
+ * destination. An earlier attempt to cancel may itself have been interrupted.
+ */
 function cancelledBy(first: readonly Found[], { name }: Region): MovedMachine["cancelled"] {
   const { row = null, note = null, worker = null } = first.find(({ region }) => region === name) ?? {};
   if (row === null || note === null) return undefined;
@@ -189,7 +208,7 @@ async function warningsOf({ name, client, drained }: Region, worker: string): Pr
   }
 }
 
-/** These columns say which machine it is, and whose. */
+/** Rejects `--set` for the id, app and worker columns, which identify the machine and its owner. */
 function refuseFixedColumns(found: readonly Found[], { set }: MoveMachine): void {
   for (const { app_column: app = APP_COLUMN, worker_column: worker = WORKER_COLUMN } of found) {
     const fixed = ["id", app, worker].map((name) => name.toLowerCase());
@@ -242,7 +261,10 @@ function targetOf(regions: readonly Region[], { to, region, fleet }: MoveMachine
   });
 }
 
-/** No registrar would ever change or remove the row again. It may follow its worker into another region. */
+/**
+ * Rejects moving a row that a registrar manages, because no registrar would ever update or delete it afterwards. The
+ * row may still follow its own worker into another region.
+ */
 function refuseRegistered(found: readonly Found[], { id, to }: MoveMachine): void {
   const registrar = REGISTERED.exec(id)?.[1];
   const withRow = found.filter(({ row }) => row !== null);
@@ -258,7 +280,10 @@ function refuseRegistered(found: readonly Found[], { id, to }: MoveMachine): voi
   });
 }
 
-/** The machine is in the right region. It may still belong to another worker there. */
+/**
+ * Once the row is in the destination region, gives it the requested worker and column values if it lacks them. Returns
+ * the final row.
+ */
 async function finish(found: readonly Found[], target: Region, move: MoveMachine): Promise<MovedMachine["row"]> {
   const { id, table, to, set } = move;
   const here = must(

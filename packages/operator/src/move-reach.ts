@@ -1,10 +1,14 @@
-/** The agent that is asked in each region while many moves are settled. After a failure it is another one. */
+/**
+ * Keeps one connection per region while `open-moves.ts` settles unfinished machine moves. A step of a move must read
+ * and write at the same agent, so a single request cannot simply fail over. If an agent fails, this class switches to
+ * another agent of its region, and runs the whole piece of work again.
+ */
 import { AppError } from "@patina/base";
 import type { Fleet } from "./fleet-file.js";
 import { isRefusal, openRegion, type Region } from "./move-regions.js";
 
 const ATTEMPTS_MAX = 4;
-/** Before an agent is asked that has failed already. */
+/** The pause before retrying at an agent that has already failed. */
 const PAUSE_MS = 1000;
 
 export class Reach {
@@ -17,7 +21,10 @@ export class Reach {
     this.#fleet = fleet;
   }
 
-  /** Runs `work` again after a failure of an agent, so it must begin by reading. Throws the last error. */
+  /**
+   * Runs `work` with a connection to each named region. It is rerun if an agent fails, so it must begin by reading the
+   * current state. Throws the last error if the attempts run out.
+   */
   async inRegions<T>(names: readonly string[], work: (regions: readonly Region[]) => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt++) {
       try {

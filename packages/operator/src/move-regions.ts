@@ -1,4 +1,9 @@
-/** The regions as a mover reaches them: what each has of a machine, and the steps that it takes. */
+/**
+ * Sends the requests that move a machine between regions, for `move-machine.ts` and `open-moves.ts`. It connects to one
+ * agent per region, reads the machine's row and its move note there, and performs single steps of the move. A move note
+ * is a region's record of how far the move has come. Each step is conditional on what was read, so the agent rejects it
+ * if a competing move got there first.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, must } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
@@ -14,6 +19,7 @@ export interface MachineKey {
 
 export type WorkerDocument = Answer<typeof API.listWorkers>["workers"][number];
 
+/** A region, with a client for one of its agents. */
 export interface Region {
   readonly name: string;
   readonly client: PatinaClient;
@@ -21,33 +27,41 @@ export interface Region {
   readonly drained?: boolean | undefined;
 }
 
-/** What a region has of the machine. */
+/** A machine's row and move note in one region. */
 export type Found = Answer<typeof API.getMove>;
 
 type Step = Arguments<typeof API.stepMove>["body"];
 
-/** Four steps, and some more for rivals and for earlier moves that were interrupted. */
+/**
+ * A move takes four steps. The rest allows for competing moves, and for finishing earlier moves that were interrupted.
+ */
 export const STEPS_MAX = 30;
 const PAUSE_MS = 100;
-/** The app's column at agents that do not name it. */
+/** The app column to assume if an agent does not report one. */
 export const APP_COLUMN = "app";
-/** The stored table of the notes. */
+/** The SQLite table that holds the move notes. */
 export const NOTES = "_patina_rows__patina_moves";
 
-/** `failed`: the URLs of agents that are asked last. */
+/**
+ * Connects to a reachable agent of the region, and loads its workers. Agents whose URLs are in `failed` are tried last.
+ */
 export async function openRegion(fleet: Fleet, name: string, failed: ReadonlySet<string> = new Set()): Promise<Region> {
   const rank = (api: string): number => Number(failed.has(new PatinaClient(api).url));
   const agents = agentsOf(fleet, name).toSorted((a, b) => rank(a.api) - rank(b.api));
-  // A move reads and writes at one agent, and starts over if that fails.
+  // This client does not fail over, because a move must read and write at the same agent.
   const client = new PatinaClient((await findAgent(agents, `region ${name}`)).url);
   const { workers, drained } = await ask({ name, client }, async () => client.call(API.listWorkers));
   const { members } = await ask({ name, client }, async () => client.call(API.listMembers));
-  // A worker counts as up for a while after its agent has gone. Its address may belong to another region by then.
+  // A worker still counts as up for a while after its agent has gone. Its URL is dropped, because the address may
+  // belong to another region by now.
   const gone = new Set(members.flatMap(({ nodeId, state }) => (state === "left" || state === "dead" ? nodeId : [])));
   return { name, client, workers: workers.map((it) => (gone.has(it.node) ? { ...it, api: null } : it)), drained };
 }
 
-/** Errors get the region and the agent as details. Each region has its own credentials, so their refusal names it. */
+/**
+ * Runs a request, and adds the region and agent to the details of any error. If access is denied, the message also
+ * names the region, because each region has its own credentials.
+ */
 export async function ask<T>(
   { name, client }: Pick<Region, "name" | "client">,
   work: (client: PatinaClient) => Promise<T>,
@@ -64,12 +78,15 @@ export async function ask<T>(
   }
 }
 
-/** Whether the agent has certainly not done what it was asked, and would refuse it again. */
+/** Whether the agent certainly did not carry out the request, and would reject it again. */
 export function isRefusal({ code }: AppError): boolean {
   return ERRORS[code].http < 500 && code !== "sql-deadline" && code !== "too-many";
 }
 
-/** The region at the agent of this worker, which may be missing from the fleet file. Undefined if it is down. */
+/**
+ * Returns the region with a client for this worker's agent, even if the fleet file does not list it. Returns undefined
+ * if the worker is down.
+ */
 export function atWorker(region: Region, worker: unknown): Region | undefined {
   const api = region.workers.find((it) => it.worker === worker && it.state === "up" && it.api !== null)?.api;
   if (typeof api !== "string") return undefined;
@@ -77,7 +94,10 @@ export function atWorker(region: Region, worker: unknown): Region | undefined {
   return { ...region, client: new PatinaClient(api) };
 }
 
-/** Movers ask the same agent of a region, so that its conditions exclude rivals: that of the machine's worker. */
+/**
+ * Returns the region with a client for the machine's owner, if that worker is up. Competing moves then all use the same
+ * agent, whose conditional writes let only one succeed.
+ */
 export async function atOwner(region: Region, key: MachineKey): Promise<Region> {
   return atWorker(region, (await read(region, key)).worker) ?? region;
 }
@@ -100,7 +120,10 @@ export function placeOf(found: Found): MachineAt {
   return { region, row: row ?? undefined, note: note ?? undefined, app, writtenMs, noteApp, notedMs, nowMs: now };
 }
 
-/** False if the step came too late. Then nothing has changed, and the next one is decided anew. */
+/**
+ * Performs one step. Returns false, with nothing changed, if the state has changed since it was read. The caller must
+ * then read and plan again.
+ */
 export async function perform(
   step: MoveStep,
   { table, id }: MachineKey,
@@ -126,7 +149,7 @@ export async function post(region: Region, body: Step): Promise<void> {
   await ask(region, async (client) => client.call(API.stepMove, { body }));
 }
 
-/** What a step did to the machine's rows, in words. */
+/** Describes a step's effect on the machine, for progress messages. */
 export function effectOf({ kind, region }: MoveStep): string | undefined {
   const effects = { leave: "it prepares to leave", arrive: "it runs in", depart: "its old row is gone from" };
   return kind === "stay" ? undefined : `${effects[kind]} ${region}`;

@@ -1,4 +1,8 @@
-/** Reads all notes of a region at once, and the rows of their ids, to tell the few moves that may need work from the finished ones. */
+/**
+ * Finds the few machine moves that may be unfinished among the many completed ones, for `open-moves.ts`. Each region
+ * keeps a move note for every machine that recently moved in or out. Checking each machine with its own requests would
+ * be slow, so this file reads the notes and the matching rows in bulk with SQL.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { hlcToMs } from "@patina/base";
 import type { MoveNote } from "@patina/endpoints";
@@ -16,7 +20,7 @@ export async function hasTable(region: Region, table: string): Promise<boolean> 
   return (await ask(region, async (client) => client.query([sql, [table]]))).rows.length > 0;
 }
 
-/** The notes of a dropped table mean nothing. */
+/** Reads a region's move notes, except those for tables that have been dropped. */
 export async function notesIn(region: Region): Promise<NoteRead[]> {
   const sql = `SELECT tbl, id, app, at, note FROM ${NOTES} WHERE tbl IN (SELECT name FROM sqlite_schema)`;
   const { rows } = await ask(region, async (client) => client.query(sql));
@@ -27,7 +31,10 @@ export async function notesIn(region: Region): Promise<NoteRead[]> {
   }));
 }
 
-/** The ids whose moves have not certainly ended. `notes` are by region. */
+/**
+ * Returns the ids whose moves may be unfinished. `notes` is keyed by region, and `hasAllRegions` says whether every
+ * region of the fleet was read.
+ */
 export async function unendedIn(
   regions: readonly Region[],
   notes: ReadonlyMap<string, readonly NoteRead[]>,
@@ -39,14 +46,14 @@ export async function unendedIn(
   return ids.filter((_, i) => planSettling(placesOf(i), isWhole) !== undefined);
 }
 
-/** What `read` would find for each id, in their order. */
+/** Returns each machine's state in this region, in the order of `ids`, as `readMoveState` would report it. */
 async function placesIn(
   region: Region,
   table: string,
   ids: readonly string[],
   notes: readonly NoteRead[],
 ): Promise<MachineAt[]> {
-  // Any answer tells the region's clock and the table's app column.
+  // The response for any one id gives the region's clock and the table's app column.
   const { region: name, now, app_column: column } = await read(region, { table, id: ids[0] ?? "" });
   const rows = await ask(region, async (client) => rowsIn(client, table, ids));
   const noted = new Map(notes.filter((it) => it.table === table).map((it) => [it.id, it.noted]));

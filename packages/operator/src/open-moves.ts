@@ -1,4 +1,9 @@
-/** Finds the moves that an interruption or a restore has left open, and ends them where no judgement is needed. */
+/**
+ * Finds and settles open machine moves, for `patina move --settle`, `patina verify` and restores. A move between
+ * regions takes several steps, which each region records in a move note. An interruption or a restore can leave the
+ * move unfinished, or "open". Settling performs the steps that complete or cancel it. If a move needs an operator's
+ * decision, it is returned with the problem and a remedy.
+ */
 import { AppError, messageOf, must } from "@patina/base";
 import { WORKER_COLUMN } from "@patina/endpoints";
 import { type MoveStep, planSettling, type Settling } from "@patina/moves";
@@ -34,24 +39,24 @@ export interface SettledMove extends MachineKey {
 export interface MovesFound {
   readonly settled: readonly SettledMove[];
   readonly open: readonly OpenMove[];
-  /** Regions whose half of some moves is unknown. */
+  /** The regions that could not be read, so that their side of a move is unknown. */
   readonly unread: readonly { readonly region: string; readonly reason: string }[];
 }
 
 export interface SettleMoves {
   readonly fleet: Fleet;
   readonly mayWrite: boolean;
-  /** Default: every machine that some region has a note of. */
+  /** The machines to check. By default, these are all machines for which some region has a move note. */
   readonly only?: readonly MachineKey[] | undefined;
-  /** Default: every table. */
+  /** The table to check. By default, all tables are checked. */
   readonly table?: string | undefined;
-  /** A machine that has lost its row, and whose worker is down, counts as ended. */
+  /** Whether to treat a machine as deleted if its row is lost and its worker is down. */
   readonly abandons?: boolean | undefined;
 }
 
 interface Run extends SettleMoves {
   readonly reach: Reach;
-  /** The reason, by region. */
+  /** The error message for each region that could not be read. */
   readonly unread: Map<string, string>;
 }
 
@@ -60,7 +65,10 @@ type Doubt = Pick<OpenMove, "problem" | "remedy">;
 const LOOK_EVERY_MS = 500;
 const SETTLE = "Run `patina move --settle`.";
 
-/** Regions that fail are named in the result, since a restore must work without them. Throws `table-unknown`. */
+/**
+ * Settles the open moves, or only reports them if `mayWrite` is false. Failing regions are listed in the result instead
+ * of throwing, because a restore must work without them. Throws `table-unknown` if no region has the requested table.
+ */
 export async function settleMoves(settle: SettleMoves): Promise<MovesFound> {
   const run: Run = { ...settle, reach: new Reach(settle.fleet), unread: new Map() };
   const notes = await readNotes(run);
@@ -82,7 +90,7 @@ export async function settleMoves(settle: SettleMoves): Promise<MovesFound> {
   return { settled: settled.sort(byId), open: open.sort(byId), unread };
 }
 
-/** By region, for those that answer. */
+/** Returns the move notes of each region that responds. */
 async function readNotes({ fleet, only, table, reach, unread }: Run): Promise<Map<string, readonly NoteRead[]>> {
   const reading = Object.keys(fleet.regions).map(async (name) => {
     try {
@@ -105,7 +113,10 @@ async function readNotes({ fleet, only, table, reach, unread }: Run): Promise<Ma
   return new Map(all.map(({ name, notes }) => [name, notes.filter((it) => it.table === (table ?? it.table))]));
 }
 
-/** The machines that have to be read one by one. A region that stops answering is taken out of `notes`. */
+/**
+ * Returns the machines whose moves may be open, which then have to be checked individually. A region that stops
+ * responding is removed from `notes`.
+ */
 async function unended(run: Run, notes: Map<string, readonly NoteRead[]>): Promise<MachineKey[]> {
   const keys: MachineKey[] = [];
   const all = [...notes.values()].flat();
@@ -128,7 +139,10 @@ async function unended(run: Run, notes: Map<string, readonly NoteRead[]>): Promi
   return keys;
 }
 
-/** False if a region has answered, with a refusal. */
+/**
+ * If the error means that a region failed, records the region as unread and returns true. A request that the region
+ * rejected does not count.
+ */
 function noteUnread({ unread }: Run, thrown: unknown): boolean {
   if (!(thrown instanceof AppError)) throw thrown;
   const { asked_region: region } = thrown.details;
@@ -137,20 +151,24 @@ function noteUnread({ unread }: Run, thrown: unknown): boolean {
   return true;
 }
 
-/** Without those that end by themselves within this time, such as a move that is under way. */
+/** Returns the moves that stay open for `withinMs`, so that a move in progress is not reported. Changes nothing. */
 export async function lastingOpenMoves(fleet: Fleet, withinMs: number): Promise<MovesFound> {
   const untilMs = systemNow().monotonicMs + withinMs;
   let found = await settleMoves({ fleet, mayWrite: false });
   while (found.open.length > 0 && systemNow().monotonicMs < untilMs) {
     await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
     const again = await settleMoves({ fleet, mayWrite: false, only: found.open });
-    // A region that answers now has still not told of its other moves.
+    // A region that was unread earlier stays listed, because this pass rechecked only the moves already known to be
+    // open.
     const unread = new Map([...found.unread, ...again.unread].map((it) => [it.region, it]));
     found = { ...again, unread: [...unread.values()] };
   }
   return found;
 }
 
+/**
+ * Settles one machine's move, and appends the performed steps to `taken`. Returns the problem if the move stays open.
+ */
 async function settleOne(
   key: MachineKey,
   given: readonly Region[],
@@ -168,7 +186,8 @@ async function settleOne(
     if (!mayWrite) return { problem: problemOf(plan.step), remedy: SETTLE };
     const at = regions.findIndex(({ name }) => name === plan.step.region);
     if (owner !== undefined && owner.client.url !== regions[at]?.client.url) {
-      regions = regions.with(at, owner); // A step depends on what its own agent has told.
+      // Read again at the owner, because a step must be based on the state at the agent that performs it.
+      regions = regions.with(at, owner);
       continue;
     }
     const step: MoveStep = owner === undefined ? { ...plan.step, kind: "stay" } : plan.step;
@@ -177,7 +196,10 @@ async function settleOne(
   return { problem: "it keeps changing", remedy: `Does another program move it? ${SETTLE}` };
 }
 
-/** The region at the agent that must take the step. Undefined if a row should return to a worker that is down. */
+/**
+ * Returns the region with a client for the agent that must perform the step. Returns undefined if the step would
+ * restore a row to a worker that is down.
+ */
 async function ownerFor(
   step: MoveStep,
   key: MachineKey,

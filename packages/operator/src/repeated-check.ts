@@ -1,7 +1,7 @@
 /**
- * Repeats a check until its findings are certain. One look at a running fleet finds false differences: its agents answer at
- * different moments, and are written to in between. Only a finding that every look confirms is real, or changes faster than
- * replication.
+ * Repeats a consistency check to filter out transient findings, for commands such as `patina verify`. A single check of
+ * a running fleet finds false differences, because agents respond at different moments while writes continue. A finding
+ * that appears in every check is either real, or concerns data that changes faster than it replicates.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemNow } from "@patina/system";
@@ -10,15 +10,15 @@ const PAUSE_MS = 250;
 
 export interface RepeatedCheck<T> {
   readonly look: () => Promise<T>;
-  /** Reduces the findings to those that both looks have. */
+  /** Returns the findings that both checks have in common. */
   readonly intersect: (before: T, now: T) => T;
-  /** True if nothing is left, or what is left is certain. */
+  /** Whether checking can stop, because no findings remain or the remaining ones are certainly real. */
   readonly isCertain: (found: T) => boolean;
 }
 
 /**
- * Looks at least once, and until the result is certain or `withinMs` have passed. An error of the first look is thrown; later
- * looks that fail are ignored.
+ * Checks at least once, and repeats until the result is certain or `withinMs` has passed. An error in the first check
+ * is thrown, and later errors are ignored.
  */
 export async function lastingFindings<T>(
   { look, intersect, isCertain }: RepeatedCheck<T>,

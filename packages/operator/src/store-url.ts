@@ -1,9 +1,16 @@
-/** Compares the URLs of checkpoint stores. While an operator changes a parameter, the fleet's hosts and its directory name both. */
+/**
+ * Decides whether two URLs refer to the same checkpoint store. While an operator is changing a parameter such as
+ * `path_style`, the hosts and the fleet directory have different URLs for one store. Commands must not mistake that for
+ * a move to another store.
+ */
 
-/** These only change how requests are made. Another profile or region may lead to another bucket of the same name. */
+/**
+ * These parameters only change how requests are made. `profile` and `region` are not included, because they may select
+ * a different bucket with the same name.
+ */
 const REQUEST_PARAMETERS = ["create_only", "checksums", "path_style"];
 
-/** Whether the URLs alone show that they name one store. */
+/** Compares only the URLs, without contacting the store. Returns false if either is undefined. */
 export function isSameStore(one: string | undefined, other: string | undefined): boolean {
   return one !== undefined && other !== undefined && placeIn(one) === placeIn(other);
 }

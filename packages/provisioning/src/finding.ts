@@ -1,8 +1,12 @@
-/** What a check of an agent's configuration has found. */
+/**
+ * Defines the results of checking an agent's setup before it starts (see `check/check-agent.ts`). Each check returns a
+ * list of findings instead of stopping at the first error, so that the operator sees everything that needs fixing at
+ * once. These are not the findings that `patina status` reports about a running fleet.
+ */
 import { AppError, asAppError } from "@patina/base";
 
 export interface Finding {
-  /** Which part was checked. */
+  /** The part that was checked, such as "certificate". */
   readonly what: string;
   /** `problem`: the agent would not start, or not work. `note`: something could not be checked, or is unusual. */
   readonly level: "problem" | "note";
@@ -18,7 +22,7 @@ export function note(what: string, text: string): Finding {
   return { what, level: "note", text };
 }
 
-/** Runs one check, so that its error keeps no other one from running. */
+/** Runs one check, and converts any error into problems, so that the remaining checks still run. */
 export async function attempt(what: string, check: () => Promise<readonly Finding[]>): Promise<readonly Finding[]> {
   try {
     return await check();

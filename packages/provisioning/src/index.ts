@@ -1,10 +1,11 @@
 /**
- * Sets up the hosts of a fleet: it owns the fleet's directory, its authorities, and the files that each host gets. It runs in
- * commands, and must not be imported by an agent.
+ * This package sets up the hosts of a fleet. It manages the operator's fleet directory with its CAs, builds each host's
+ * join bundle (configuration and keys), and installs that bundle on the host. It is used by CLI commands, and must not
+ * be imported by an agent.
  *
- *   tls/      authorities, and certificates for members and people
- *   hosts/    the fleet's directory, the file for each host, enrolment, and installation
- *   check/    whether an agent could start on this host
+ *   tls/      CAs, and certificates for members and clients
+ *   hosts/    the fleet directory, join bundles, enrolment and installation
+ *   check/    checks of whether an agent could start on this host
  */
 export { type Finding } from "./finding.js";
 export { AGENT_PORTS, apiOf, CLUSTER_NAME, FleetDir, type FleetPlan, type Machine } from "./hosts/fleet-dir.js";

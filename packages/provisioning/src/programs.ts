@@ -1,4 +1,7 @@
-/** Where the programs of the agents are: beside this one, in a checkout and in an installed package alike. */
+/**
+ * Locates the entry points of the worker (`regional`) and router (`global`) agents, for commands that start them. The
+ * paths are derived from this module's own location, which works both in a checkout and in an installed package.
+ */
 import { fileURLToPath } from "node:url";
 
 /** The directory of the checkout, or of the installed package. */

@@ -1,4 +1,8 @@
-/** Lets a registrar start before its agent, as after a boot or in a chart's first installation. */
+/**
+ * The registrar (`patina register`) writes a host's services to its agent, but may start before that agent does, as
+ * after a reboot or in the first installation of a Helm chart. This file retries a request while the agent is down or
+ * not ready. Errors that waiting cannot fix, such as a rejected token, are thrown at once.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, ERRORS } from "@patina/base";
 import { monotonicMs } from "@patina/system";
@@ -6,13 +10,16 @@ import type { Say } from "./say.js";
 
 const RETRY_AFTER_MS = 1000;
 const LOG_EVERY_MS = 60_000;
-/** Node's codes for a socket, name, host or listener that is not there yet, or has just gone. */
+/** Node's error codes for a socket, name, host or listener that does not exist yet, or has just gone away. */
 const ABSENT =
   /^(ENOENT|ENOTFOUND|EAI_AGAIN|EAGAIN|EADDRNOTAVAIL|ENETUNREACH|EHOST(UNREACH|DOWN)|ETIMEDOUT|ECONN(REFUSED|RESET)|EPIPE)$/;
-/** The client's own timeouts have no code. */
+/** The API client's own timeouts have no error code, so they are recognised by their message. */
 const SILENT = /^(timeout after|no connection within) /;
 
-/** Repeats `ask` for as long as the agent is away or not ready, and throws any other error. Undefined after `stop`. */
+/**
+ * Retries `ask` while the agent is down or not ready, and throws any other error. Returns undefined once `stop` is
+ * aborted.
+ */
 export async function waitForAgent<T>(ask: () => Promise<T>, say: Say, stop: AbortSignal): Promise<T | undefined> {
   for (let saidAtMs = -Infinity; !stop.aborted;) {
     try {
@@ -25,19 +32,22 @@ export async function waitForAgent<T>(ask: () => Promise<T>, say: Say, stop: Abo
         saidAtMs = monotonicMs();
       }
     }
-    await delay(RETRY_AFTER_MS, undefined, { signal: stop }).catch(() => undefined); // It has been stopped.
+    await delay(RETRY_AFTER_MS, undefined, { signal: stop }).catch(() => undefined); // An abort ends the pause.
   }
   return undefined;
 }
 
-/** An untrusted certificate, a forbidden socket and a wrong URL also count as an unreachable agent, but no wait ends them. */
+/**
+ * `agent-unreachable` also covers an untrusted certificate, a forbidden socket and a wrong URL. Waiting does not fix
+ * those, so the underlying error decides.
+ */
 function isTemporary(thrown: unknown): boolean {
   const { code, cause } = asAppError(thrown);
   if (code !== "agent-unreachable") return [429, 503].includes(ERRORS[code].http);
   return errorsIn(cause).some(({ code: errno = "", message }) => ABSENT.test(errno) || SILENT.test(message));
 }
 
-/** A host with several addresses gives one error for each. */
+/** Flattens an error and its causes. Connecting to a host with several addresses gives one error for each. */
 function errorsIn(cause: unknown): NodeJS.ErrnoException[] {
   if (cause instanceof AggregateError) return cause.errors.flatMap(errorsIn);
   return cause instanceof Error ? [cause, ...errorsIn(cause.cause)] : [];

@@ -1,4 +1,9 @@
-/** Tells the agent again and again that one source's rows are true. Without that, its machines stop passing after ten seconds. */
+/**
+ * Renews the registrar's lease for one source of services, such as Docker. The lease tells the agent that the source's
+ * rows are being kept up to date. Ten seconds after the last renewal, the agent treats those machines as unhealthy, so
+ * a dead registrar cannot leave stale rows in traffic. Each renewal also carries a report of failing checks and other
+ * problems.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { PatinaClient } from "@patina/api/client";
@@ -8,16 +13,19 @@ import { isRefusal } from "./refusal.js";
 
 const RENEW_EVERY_MS = 2000;
 const ANSWER_WITHIN_MS = 4000;
-/** The agent takes no more. Further failing rows have only their tag, further problems are counted, and longer texts are cut. */
+/**
+ * The agent's limits for a report. Beyond them, failing rows are only tagged, problems are only counted, and texts are
+ * truncated.
+ */
 const [FAILING_MAX, PROBLEMS_MAX, TEXT_CHARS_MAX] = [100, 20, 300];
 
 export interface Statement {
-  /** By the id of a row, why it is stopped. */
+  /** The reason why each failing row is stopped, by row id. */
   readonly failing: Readonly<Record<string, string>>;
   readonly problems: readonly string[];
 }
 
-/** The same facts give the same statement, in whichever order they come. */
+/** Builds a report within the limits. It is sorted, so the same facts always give the same report. */
 export function statementOf(failing: ReadonlyMap<string, string>, problems: Iterable<string>): Statement {
   const ids = [...failing.keys()].sort().slice(0, FAILING_MAX);
   const all = [...new Set([...problems].map(shortLine))].sort();
@@ -46,32 +54,35 @@ export class Lease {
   }
 
   /**
-   * Like `vouch`, but the first call waits for the agent: rows that never had a lease would pass for ever. Throws if the agent is
-   * unavailable.
+   * Like `renewWith`, but the first call waits until the agent has the lease, and throws if the agent is unavailable.
+   * Rows that never had a lease would stay healthy forever if the registrar died.
    */
   async take(statement: Statement): Promise<void> {
     if (!this.#hasAsked) {
       await this.#send(statement).catch((thrown: unknown) => {
-        if (!isRefusal(thrown)) throw thrown; // The next renewal reports a refusal.
+        if (!isRefusal(thrown)) throw thrown; // If the agent rejects the lease, the next renewal reports that.
       });
     }
     this.#hasAsked = true;
     this.vouch(statement);
   }
 
-  /** Undefined while nobody knows whether the rows are true. */
+  /** Sets the report for the following renewals. Pass undefined to suspend them while the rows may be out of date. */
   vouch(statement: Statement | undefined): void {
     if (isDeepStrictEqual(statement, this.#statement)) return;
     this.#statement = statement;
     this.#woken.abort();
   }
 
-  /** Sends nothing at its end, so that a restart drops no traffic. `onRenewal` gets the reason of a failure. */
+  /**
+   * Renews the lease until `stop`, and calls `onRenewal` after each attempt, with the reason if it failed. The lease is
+   * not released at the end, so that a quick restart drops no traffic.
+   */
   async run(stop: AbortSignal, onRenewal: (failure: string | undefined) => void): Promise<void> {
     stop.addEventListener("abort", () => this.#woken.abort());
     while (!stop.aborted) {
       const { signal } = (this.#woken = new AbortController());
-      const pause = delay(RENEW_EVERY_MS, undefined, { signal }).catch(() => undefined); // There is news.
+      const pause = delay(RENEW_EVERY_MS, undefined, { signal }).catch(() => undefined); // A new report ends the pause.
       if (this.#statement !== undefined) onRenewal(await this.#send(this.#statement).then(() => undefined, messageOf));
       await pause;
     }

@@ -1,38 +1,52 @@
-/** What a source tells the registrar. */
+/**
+ * The interface between the registrar and its sources of services: Docker, service files, Consul and Kubernetes. A
+ * source returns a listing of all its current services, and the registrar makes the rows of the `machines` table match
+ * that listing.
+ */
 import type { CheckStatus, SeparateCheck, Service } from "@patina/consul-protocol";
 
 export const SOURCES = ["docker", "file", "consul"] as const;
-/** A worker has the first three. */
+/** A worker's registrar uses the sources in `SOURCES`. A Kubernetes cluster has a registrar of its own. */
 export type SourceName = (typeof SOURCES)[number] | "kubernetes";
 
-/** In place of a service's id: all services of the worker. */
+/** Used in place of a service id for a check or maintenance mode that applies to all services of the worker. */
 export const WHOLE_WORKER = "";
 
 export function nameOf(serviceId: string): string {
   return serviceId === WHOLE_WORKER ? "the worker" : `service ${serviceId}`;
 }
 
+/** A service as its source reports it. */
 export interface Found extends Service {
-  /** What the source itself knows. A failing check turns `started` into `stopped`. */
+  /** The state according to the source, which defaults to `started`. A failing check turns `started` into `stopped`. */
   readonly state?: "created" | "started" | "stopped";
-  /** The output of a failing check that the source runs itself. */
+  /** The output of a failing check that the source runs itself, such as Docker's `HEALTHCHECK`. */
   readonly failure?: string | undefined;
-  /** Checks that the source runs itself, and that count like the registrar's own. */
+  /** The results of checks that the source runs itself, as Consul does. They count like the registrar's own checks. */
   readonly results?: readonly { readonly name: string; readonly status: CheckStatus; readonly output: string }[];
-  /** It is stopped although it is meant to serve, and the source has no output that says why. */
+  /**
+   * True if the service should be serving but is not, and the source has no output that says why, as for a pod that is
+   * not ready.
+   */
   readonly isFailing?: boolean | undefined;
-  /** Nothing outside its worker can connect to it. */
+  /** True if no other host can connect to the service, so that its row gets no address. */
   readonly isUnreachable?: boolean;
 }
 
 export interface Listing {
   readonly services: readonly Found[];
   readonly problems: readonly string[];
-  /** These and `maintenance` also count for the services of other sources. */
+  /**
+   * The checks that are defined outside any service. Like `maintenance`, they also apply to the services of other
+   * sources.
+   */
   readonly checks?: readonly SeparateCheck[];
-  /** By service, the reason why it is to get no traffic for now. Its checks run on. */
+  /**
+   * The reason for each service's maintenance mode, by service id. Such a service gets no traffic, but its checks keep
+   * running.
+   */
   readonly maintenance?: ReadonlyMap<string, string>;
-  /** True for an id that may belong to something that the source cannot read. Its row is not deleted. */
+  /** Whether a service id might belong to a file or container that the source cannot read. Its row is then kept. */
   readonly mayHave?: (id: string) => boolean;
 }
 

@@ -1,4 +1,8 @@
-/** The rows that one source of one worker has registered. Their ids begin with `WORKER/SOURCE/`, or without a worker with `k8s/CLUSTER/` or `k8s/CLUSTER/NAMESPACE/`. No other row is touched. */
+/**
+ * Reads and writes the rows of the `machines` table that belong to one of the registrar's sources, such as Docker.
+ * These rows are recognised by the prefix of their ids, and no other row is touched. The prefix is `WORKER/SOURCE/`, or
+ * for Kubernetes pods, which have no worker, `k8s/CLUSTER/` or `k8s/CLUSTER/NAMESPACE/`.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -7,22 +11,24 @@ import { isRefusal } from "./refusal.js";
 import type { Say } from "./say.js";
 
 export type Row = Readonly<Record<"app" | "state" | "address" | "tags" | "meta", string>>;
-/** By the id without its prefix. */
+/** The rows by service id, which is the row's id without the prefix. */
 export type StoredRows = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
 
 /** A schema from the first release lacks these columns. */
 const OPTIONAL = ["tags", "meta"];
-/** A table without the column loses nothing that a user has written. */
+/**
+ * The values of `tags` that contain no tag from a user. Dropping them in a table without that column needs no warning.
+ */
 const UNASKED_TAGS = ["", JSON.stringify([FAILING_TAG])];
-/** More changes take further transactions. One that is refused is repeated row by row. */
+/** Changes are written in batches of this size. A rejected batch is retried row by row. */
 const ROWS_PER_TRANSACTION = 100;
 const DELETE = "DELETE FROM machines WHERE id = ? AND worker = ?";
 
 interface Change {
   readonly id: string;
-  /** For the log. */
+  /** The text to log once the change is written. */
   readonly done: string;
-  /** Its parameters are the row's id, the worker, and `values`. */
+  /** A statement whose parameters are the row's id, the worker, and then `values`. */
   readonly sql: string;
   readonly values: readonly string[];
 }
@@ -43,7 +49,7 @@ export class OwnRows {
     this.#prefix = rowPrefix(worker, source);
   }
 
-  /** For the log. */
+  /** Describes these rows in log lines, such as `iad-1/docker/*`. */
   get pattern(): string {
     return `${this.#prefix}*`;
   }
@@ -52,7 +58,10 @@ export class OwnRows {
     return this.#prefix + service;
   }
 
-  /** Leaves out the rows of another host with this worker's name. So they are written again if their services run here, and never deleted. */
+  /**
+   * Reads the rows, except those written by another host that has this worker's name. Those rows are therefore never
+   * deleted, but are overwritten if the same service runs here.
+   */
   async read(): Promise<{ columns: string[]; rows: StoredRows }> {
     const sql = "SELECT * FROM machines WHERE worker = ? AND instr(id, ?) = 1";
     const { columns, rows } = await this.#client.query([sql, [this.#worker, this.#prefix]]);
@@ -65,8 +74,13 @@ export class OwnRows {
   }
 
   /**
-   * Writes what differs, and deletes the other rows. It awaits `onNoneStale` as soon as no started row misleads a client, and before it
-   * writes any other. A refused row holds up no other: it is returned as a problem. Throws if the agent is unavailable.
+   * Makes the rows match `wanted`, in three steps:
+   *
+   * - It stops, deletes or corrects the rows that would send clients to a wrong address.
+   * - It awaits `onNoneStale`, in which the caller can safely renew its lease.
+   * - It writes the remaining changes, such as new machines.
+   *
+   * A rejected row is returned as a problem, and does not hold up the others. Throws if the agent is unavailable.
    */
   async write(wanted: ReadonlyMap<string, Row>, say: Say, onNoneStale?: () => Promise<void>): Promise<string[]> {
     const { columns, rows } = await this.read();
@@ -79,7 +93,8 @@ export class OwnRows {
       const change = { id, done: `${row.app} is ${row.state} ${row.address}`, ...upsertOf(cells) };
       if (stored?.["state"] !== "started") others.push(change);
       else if (row.state !== "started") ending.push(change);
-      else (stored["address"] === row.address && stored["app"] === row.app ? others : moving).push(change);
+      else if (stored["address"] === row.address && stored["app"] === row.app) others.push(change);
+      else moving.push(change);
     }
     for (const id of rows.keys()) if (!wanted.has(id)) ending.push({ id, done: "removed", sql: DELETE, values: [] });
     const problems = await this.#inBatches([...ending, ...moving], ROWS_PER_TRANSACTION, say);
@@ -90,10 +105,11 @@ export class OwnRows {
     return [...problems, ...(await this.#takenByWorkers())];
   }
 
-  /** A pod's row that was handed to a worker no longer follows its pod. */
+  /** Reports pod rows that someone has assigned to a worker, because the registrar can no longer update them. */
   async #takenByWorkers(): Promise<string[]> {
     if (this.#worker !== NO_WORKER) return [];
     const sql = "SELECT id, worker FROM machines WHERE worker > '' AND id >= ? AND id < ? LIMIT 3";
+    // "0" is the character after "/", so this range covers exactly the ids with the prefix.
     const { rows } = await this.#client.query([sql, [this.#prefix, this.#prefix.replace(/\/$/, "0")]]);
     return rows.map(
       ([id, worker]) =>
@@ -101,7 +117,7 @@ export class OwnRows {
     );
   }
 
-  /** Returns the problems. */
+  /** Writes the changes, and returns a problem for each row that the agent rejects. */
   async #inBatches(changes: readonly Change[], size: number, say: Say): Promise<string[]> {
     const problems: string[] = [];
     for (let at = 0; at < changes.length; at += size) {

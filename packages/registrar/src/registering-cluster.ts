@@ -1,4 +1,8 @@
-/** Puts the parts together for a Kubernetes cluster. Its rows have no worker, so any agent of the region can take them. */
+/**
+ * The entry points of `patina register --kubernetes`, which keeps one row for each pod of a cluster's labelled
+ * Services. This file connects the Kubernetes source to the same `Registrar` that workers use. The rows belong to no
+ * worker, so they can be written through any agent of the region.
+ */
 import { AppError } from "@patina/base";
 import { clusterOfSource, NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { Health } from "./checks/health.js";
@@ -12,11 +16,11 @@ import { leaveSource, type Worker } from "./registering.js";
 import { Registrar } from "./registrar.js";
 import type { WorkerPlace } from "./worker-address.js";
 
-/** Each pod has an address of its own. */
+/** A placeholder for the worker's address, which is never needed, because each pod has its own. */
 const NOWHERE: WorkerPlace = { host: "", resolved: [], inner: [] };
 
 export interface ClusterParts extends Omit<Worker, "self" | "isHostFixed"> {
-  /** From `sourceOfCluster`, with the namespace if only one is followed. */
+  /** The name of the rows' source, from `sourceOfCluster`. It includes the namespace if only one is watched. */
   readonly source: string;
 }
 
@@ -24,7 +28,8 @@ export interface ClusterParts extends Omit<Worker, "self" | "isHostFixed"> {
 export async function keepClusterRegistered(parts: ClusterParts, place: ApiPlace, stop: AbortSignal): Promise<void> {
   const { client, source, stateDir, say } = parts;
   const cluster = new Cluster(place, say);
-  // Kubernetes runs the checks, so none runs here, and no file is written.
+  // `Registrar` requires the health check components, but Kubernetes runs the checks, so they stay idle and write no
+  // file.
   const reports = new TtlReports({ dir: stateDir, worker: source }, say);
   const registrar = new Registrar({
     name: "kubernetes",
@@ -47,7 +52,7 @@ export async function keepClusterRegistered(parts: ClusterParts, place: ApiPlace
 export async function leaveCluster(parts: ClusterParts): Promise<void> {
   const { client, source } = parts;
   const { rows } = await new OwnRows(client, NO_WORKER, source).read();
-  // A lease without rows still takes one of the region's places.
+  // End the lease even if there are no rows, because it still counts towards the region's limit.
   await leaveSource(parts, NO_WORKER, source);
   if (rows.size === 0)
     throw new AppError("row-absent", `no row begins with ${rowPrefix(NO_WORKER, source)}, so none was deleted`, {

@@ -1,4 +1,8 @@
-/** Puts the parts together: one registrar for each source, and the checks that they share. */
+/**
+ * The entry points of `patina register` on a worker. `keepRegistered` opens the chosen sources of services (Docker,
+ * files and Consul), and runs one `Registrar` for each, with shared health checks. `leave` implements `--leave`, which
+ * removes everything that was registered.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import type { Self } from "@patina/consul-protocol";
@@ -23,11 +27,11 @@ import { WorkerAddress } from "./worker-address.js";
 import type { Say } from "./say.js";
 
 export interface Worker {
-  /** Of the worker's own agent. */
+  /** A client for the worker's own agent. */
   readonly client: PatinaClient;
-  /** Its host is the one at the start. */
+  /** The worker's name and region, and its host at the time when the registrar started. */
   readonly self: Self;
-  /** The operator has named the host, so it does not follow the agent's. */
+  /** True if the operator passed `--address`, so that the host does not follow the agent's advertised address. */
   readonly isHostFixed: boolean;
   readonly stateDir: string;
   readonly say: Say;
@@ -37,9 +41,12 @@ export interface Sources {
   readonly docker: ({ readonly socket: string } & Omit<ContainerSettings, "host">) | undefined;
   readonly servicesDir: string | undefined;
   readonly consul: { readonly address: string; readonly catalog: string | undefined } | undefined;
-  /** This host's real Consul agent. It excludes `consul`, whose rows it shares. */
+  /**
+   * This host's real Consul agent, which is to be mirrored. It cannot be combined with `consul`, because both write the
+   * same rows.
+   */
   readonly fromConsul: ConsulApi | undefined;
-  /** A check with the status `warning` stops its service. */
+  /** If true, a check with the status `warning` stops its service. */
   readonly isOnlyPassing: boolean;
 }
 
@@ -82,13 +89,15 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
       wakeAll();
     });
     await address.follow(stop);
-    // Requests may name the services of files, so these are known before the first one.
+    // Load the service files before serving the Consul API, because its first request may refer to one of their
+    // services.
     const files = await sources
       .get("file")
       ?.list()
       .catch(() => undefined);
     if (files !== undefined) health.follow("file", files);
-    // A request does not wait for Docker, which may be slow to list its containers.
+    // Consul API requests wait for their rows to be written, but not for Docker, which may be slow to list its
+    // containers.
     const ofRequests = registrars.filter(({ name }) => name !== "docker");
     const server = await agent?.serve(health, wakeAll, async () => {
       await Promise.all(ofRequests.map(async ({ registrar }) => registrar.untilListed()));
@@ -105,7 +114,9 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
   }
 }
 
-/** It starts nothing, so it can be repeated. */
+/**
+ * Creates the sources and reads their rows. It starts no background work, so it can be retried while the agent is down.
+ */
 async function openSources(
   { client, self, stateDir, say }: Worker,
   { docker, servicesDir, consul, fromConsul }: Sources,
@@ -130,7 +141,7 @@ async function openSources(
   return { sources, agent, stored };
 }
 
-/** The `host` of the result is always the worker's present one. */
+/** Copies an object, and adds a `host` getter that always returns the worker's current host. */
 function withHostOf<T extends object>(address: WorkerAddress, others: T): T & { readonly host: string } {
   return {
     ...others,

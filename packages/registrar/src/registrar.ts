@@ -1,6 +1,10 @@
 /**
- * Keeps the rows of one source equal to its services and their health, and vouches for them. While the source or the agent is down, the
- * rows stay, and nothing vouches for them.
+ * The registrar's main loop for one source of services, such as Docker. Each pass lists the services, combines them
+ * with the results of their health checks, and updates their rows in the `machines` table. A pass runs after every
+ * change, and at least every 30 seconds.
+ *
+ * While passes succeed, the registrar renews a lease that tells the agent that the rows are current. If the source or
+ * the agent is down, the rows stay as they are, but the lease is no longer renewed.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
@@ -18,36 +22,45 @@ export interface RegistrarOptions {
   readonly name: SourceName;
   readonly source: Source;
   readonly rows: OwnRows;
-  /** The rows at the start. */
+  /** The source's rows as they were when the registrar started. */
   readonly earlier: StoredRows;
   readonly health: Health;
   readonly lease: Lease;
   readonly worker: WorkerPlace;
   readonly isOnlyPassing: boolean;
-  /** True for an error that ends the registrar. After any other, it tries again. */
+  /** Whether an error should make the registrar exit. All other errors are retried. */
   readonly isFatal?: (thrown: unknown) => boolean;
   readonly say: Say;
 }
 
-/** A deploy causes several events for each container. */
+/** A pass waits this long for more changes, because a deploy causes several events for each container. */
 const GATHER_MS = 50;
 const FULL_PASS_EVERY_MS = 30_000;
 const RETRY_AFTER_MS = 1000;
-/** A change is acknowledged after this time even if the agent has not taken it. It is on disk, and a later pass writes it. */
+/**
+ * A Consul API request is acknowledged after this time even if its row is not written yet. The change is on disk, so a
+ * later pass writes it.
+ */
 const LISTED_WITHIN_MS = 1000;
 
 export class Registrar {
   readonly #options: RegistrarOptions;
-  /** The earlier rows that the source has neither listed nor disowned yet. */
+  /**
+   * The ids of rows from before the start that the source has not listed, but that may belong to a file or container
+   * which it cannot read.
+   */
   readonly #unlisted: Set<string>;
-  /** The worker's address at the start, which the earlier rows may have. */
+  /** The worker's host at startup, by which those rows' addresses are recognised as the worker's own. */
   readonly #firstHost: string;
   #reasons = new Map<string, Reason>();
-  /** The problems of the last write. They stand until the next one ends, so that the statement does not change back and forth. */
+  /**
+   * The problems of the last write. They are reported until the next write has finished, so that the lease's report
+   * does not flap.
+   */
   #unwritten: readonly string[] = [];
   /** The callers of `untilListed`. */
   readonly #waiting = new Set<() => void>();
-  /** A caller has waited in vain since the last successful pass, so further callers do not wait. */
+  /** Set if `untilListed` has timed out since the last successful pass. Further callers then do not wait. */
   #isStalled = false;
   #hasListed = false;
   #woken = new AbortController();
@@ -61,7 +74,7 @@ export class Registrar {
 
   readonly wake = (): void => this.#woken.abort();
 
-  /** Resolves after the next pass, whether it succeeds or fails. */
+  /** Triggers a pass, and resolves when it has succeeded or failed, or after `LISTED_WITHIN_MS`. */
   async untilListed(): Promise<void> {
     this.wake();
     if (this.#isStalled) return;
@@ -86,7 +99,7 @@ export class Registrar {
     const renewing = lease.run(stop, (failure) => {
       if (failure !== undefined && failure !== failed)
         say(`cannot vouch for the rows ${rows.pattern}: ${failure}`, "warning");
-      if (failure !== undefined) this.wake(); // An agent that was away may come back with other rows.
+      if (failure !== undefined) this.wake(); // The agent may come back with different rows, as after a restore.
       failed = failure;
     });
     for (let said = new Set<string>(); !stop.aborted;) {
@@ -105,13 +118,13 @@ export class Registrar {
       for (const problem of problems) if (!said.has(problem)) say(problem, "warning");
       said = problems;
       for (const release of waiting) release();
-      await delay(pauseMs, undefined, { signal }).catch(() => undefined); // Something has changed.
+      await delay(pauseMs, undefined, { signal }).catch(() => undefined); // `wake` ends the pause.
       if (this.#waiting.size === 0) await delay(GATHER_MS);
     }
     await renewing;
   }
 
-  /** Returns the problems. */
+  /** Brings the rows up to date, and returns the problems to report. */
   async #pass(stop: AbortSignal): Promise<string[]> {
     const { name, source, rows, health, lease, say } = this.#options;
     const listing = this.#withUnlisted(await source.list());
@@ -132,7 +145,7 @@ export class Registrar {
     return problems();
   }
 
-  /** By the id of a row, why it is stopped. Logs each new cause. */
+  /** Returns the reason why each failing row is stopped, by row id, and logs each new cause. */
   #failing(judged: readonly (Verdict & { readonly service: Found })[]): Map<string, string> {
     const { rows, say } = this.#options;
     const before = this.#reasons;
@@ -146,6 +159,7 @@ export class Registrar {
     return new Map([...this.#reasons].map(([id, reason]) => [id, reasonText(reason)]));
   }
 
+  /** Adds a service for each row in `#unlisted`, so that an unreadable file or container does not lose its rows. */
   #withUnlisted(listing: Listing): Listing {
     for (const { id } of listing.services) this.#unlisted.delete(id);
     for (const id of this.#unlisted) if (listing.mayHave?.(id) !== true) this.#unlisted.delete(id);

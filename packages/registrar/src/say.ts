@@ -1,2 +1,5 @@
-/** Writes one line of the registrar's log. A warning is something that an operator should look into. */
+/**
+ * The logging function that `patina register` passes to all parts of the registrar. Each call writes one line. The
+ * priority `warning` marks something that an operator should investigate.
+ */
 export type Say = (text: string, priority?: "warning") => void;

@@ -1,4 +1,13 @@
-/** The files in which the registrar remembers things over a restart. Only their owner reads them: the headers of checks may have tokens. */
+/**
+ * The JSON files in which the registrar keeps its state across restarts, in the directory given by `--state`. Only
+ * their owner may read them, because the headers of health checks can contain tokens. There is one file of each kind:
+ *
+ * - `registered`: the services that were registered through the Consul API.
+ * - `additions`: the separate checks and maintenance modes from that API.
+ * - `reports`: the last update of each TTL check.
+ * - `files`: the last valid content of each service file.
+ * - `follows`: a marker that the registrar is mirroring a real Consul agent.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
@@ -14,7 +23,7 @@ export class StateFile<T> {
     this.path = join(dir, `${kind}-${encodeURIComponent(worker)}.json`);
   }
 
-  /** Undefined if there is no file. Throws `config-invalid`. */
+  /** Returns undefined if the file does not exist. Throws `config-invalid` if it cannot be read or parsed. */
   read(): T | undefined {
     try {
       this.#written = existsSync(this.path) ? readFileSync(this.path, "utf8") : undefined;

@@ -1,9 +1,13 @@
-/** A row whose file or container has not been readable since the start. Its checks are unknown, so a connection to its port stands in. */
+/**
+ * Reconstructs a service from its existing row in the `machines` table. The registrar needs this if the service's file
+ * or container has been unreadable ever since it started, because deleting the row could take a healthy service out of
+ * traffic. The real health checks are unknown, so a TCP check of the service's port replaces them.
+ */
 import { readService } from "@patina/consul-protocol";
 import { hasFailingTag } from "@patina/endpoints";
 import type { Found } from "./listing.js";
 
-/** Undefined for a row that no source can have written. */
+/** Returns undefined if the row is invalid, so that the registrar cannot have written it. */
 export function serviceOfRow(
   id: string,
   row: Readonly<Record<string, unknown>>,
@@ -14,7 +18,8 @@ export function serviceOfRow(
     const { app: name, address, tags, meta, state } = row;
     const check = typeof address === "string" && /:\d+$/.test(address) ? { tcp: true } : undefined;
     const { service } = readService({ id, name, address, tags: json(tags), meta: json(meta), check }, "patina");
-    const host = service.host === workerHost ? "" : service.host; // It follows the worker.
+    // An empty host follows changes of the worker's address.
+    const host = service.host === workerHost ? "" : service.host;
     return {
       ...service,
       host,
@@ -23,6 +28,6 @@ export function serviceOfRow(
       isUnreachable: address === "",
     };
   } catch {
-    return undefined; // Somebody has changed it by hand, and it is deleted like any other stray row.
+    return undefined; // The row was edited by hand, and is deleted like any other unknown row.
   }
 }

@@ -1,11 +1,15 @@
-/** Decides the state of a service's row, and says why it gets no traffic. */
+/**
+ * Decides whether the registrar marks a service as `started`, so that it gets traffic. The decision combines the state
+ * that the service's source reports, maintenance mode, and the results of the health checks. For a stopped service it
+ * also gives the reason, which `patina apps explain` shows.
+ */
 import { isFailing } from "@patina/endpoints";
 import type { Result } from "./checks/tally.js";
 import type { Found } from "./listing.js";
 
 export interface SeenCheck extends Result {
   readonly name: string;
-  /** The registrar has just started, and the check's first probe has not ended. */
+  /** True if the registrar has just started, and the check's first probe has not finished. */
   readonly isAwaited: boolean;
 }
 
@@ -13,14 +17,14 @@ export interface Evidence {
   readonly service: Pick<Found, "state" | "failure">;
   readonly maintenance: string | undefined;
   readonly checks: readonly SeenCheck[];
-  /** The state of its row when the registrar started. */
+  /** The state of the service's row when the registrar started, if it had a row. */
   readonly earlier: string | undefined;
-  /** A check with the status `warning` stops the service. */
+  /** If true, a check with the status `warning` stops the service. */
   readonly isOnlyPassing: boolean;
 }
 
 export interface Reason {
-  /** Stays the same while a check keeps failing, unlike its output. */
+  /** A short description that stays the same while a check keeps failing, unlike `output`. */
   readonly cause: string;
   readonly output: string;
 }
@@ -37,6 +41,7 @@ export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing
   if (maintenance !== undefined)
     return { state: "stopped", reason: { cause: `maintenance: ${maintenance}`, output: "" } };
   if (failure !== undefined) return { state, reason: { cause: "HEALTHCHECK fails", output: failure } };
+  // After a restart, an existing row keeps its state until its checks have results, so that no traffic is dropped.
   const known = earlier === undefined ? checks : checks.filter(({ isAwaited }) => !isAwaited);
   const failing = known.filter(({ status }) => status === "critical" || (isOnlyPassing && status === "warning"));
   const failed = failing.find(({ output }) => output !== "") ?? failing[0];
@@ -51,10 +56,15 @@ export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing
   return { state, warning };
 }
 
-/** Whether the service is stopped although it is meant to serve. One that only awaits its first check is, so a restart changes no row. */
+/**
+ * Whether the service should be serving but is stopped, which gives its row the failing tag. That includes a stopped
+ * service that awaits its first check, so that restarting the registrar changes no row.
+ */
 export function failsBy({ state, reason }: Verdict, service: Pick<Found, "state" | "isFailing">): boolean {
   if (reason !== undefined) return isFailing(reason.cause);
-  return state === "stopped" && (service.isFailing ?? (service.state ?? "started") === "started");
+  if (state !== "stopped") return false;
+  const isStartedAtSource = (service.state ?? "started") === "started";
+  return service.isFailing ?? isStartedAtSource;
 }
 
 /** Keeps the first output of each cause, so that the agent need not replicate a new text after each probe. */

@@ -1,6 +1,8 @@
 /**
- * Where a worker is. Its rows have the name or address that other hosts use, which follows its agent. Its checks dial IP addresses that are
- * found in the background, so that they wait for no resolver and need no way back through NAT.
+ * Tracks the worker's address for the registrar. Rows contain the name or IP address that the worker's agent
+ * advertises, and are updated when that changes. Health checks instead connect to IP addresses that this class finds in
+ * the background. They therefore never wait for DNS, and also work behind a NAT that does not let a host reach its own
+ * public address.
  */
 import { EventEmitter } from "node:events";
 import { isIP } from "node:net";
@@ -11,17 +13,20 @@ import { parseAddress } from "@patina/endpoints";
 import { addressesOfName, everySecondsAlone, isLoopback, OwnAddresses, sourceTowards } from "@patina/system";
 
 const LOOK_EVERY_SECONDS = 5;
-/** At a start, and after a change of the address, checks wait so long for the resolver. */
+/** At startup, and after the address changes, checks wait up to this long for the DNS lookup. */
 const FIRST_LOOKUP_WITHIN_MS = 2000;
-/** A check dials no more of a name's addresses. */
+/** The most IP addresses of one name that a check tries. */
 const ADDRESSES_MAX = 4;
 
 export interface WorkerPlace {
-  /** The name or address in its rows. */
+  /** The name or IP address that is written to the worker's rows. */
   readonly host: string;
-  /** The IP addresses that `host` last had. Empty if it has had none. */
+  /** The IP addresses to which `host` last resolved. Empty if it has never resolved. */
   readonly resolved: readonly string[];
-  /** The address of its interface, unless `resolved` has only such: behind NAT, or where its name leads to loopback. */
+  /**
+   * The addresses of the worker's own network interface, if they differ from `resolved`. That happens behind NAT, or if
+   * the worker's name resolves to loopback.
+   */
   readonly inner: readonly string[];
 }
 
@@ -34,10 +39,10 @@ export class WorkerAddress implements WorkerPlace {
   readonly #events = new EventEmitter();
   readonly #own = new OwnAddresses(() => this.#peers);
   #peers: readonly string[] = [];
-  /** The names that the resolver is being asked for. */
+  /** The names whose DNS lookup is in progress. */
   readonly #asked = new Set<string>();
 
-  /** A host that `isFixed` was named by the operator, and does not follow the agent. */
+  /** `isFixed` means that the operator chose `host`, so it does not follow the agent's address. */
   constructor(client: PatinaClient, host: string, isFixed: boolean) {
     this.#client = client;
     this.host = host;
@@ -48,7 +53,7 @@ export class WorkerAddress implements WorkerPlace {
     this.#events.on("changed", listener);
   }
 
-  /** Resolves after the first look, and keeps looking until `stop`. */
+  /** Resolves after the first refresh, and keeps refreshing in the background until `stop`. */
   async follow(stop: AbortSignal): Promise<void> {
     await this.#look();
     if (stop.aborted) return;
@@ -66,7 +71,10 @@ export class WorkerAddress implements WorkerPlace {
     if (isChanged) this.#events.emit("changed");
   }
 
-  /** Returns the worker's present host. The registrars report an agent that does not answer. */
+  /**
+   * Returns the worker's current host. If the agent does not respond, the host stays the same, and the `Registrar`
+   * reports the outage.
+   */
   async #askAgent(): Promise<string> {
     const answer = await this.#client.call(API.listMembers).catch(() => undefined);
     if (answer === undefined) return this.host;
@@ -74,7 +82,10 @@ export class WorkerAddress implements WorkerPlace {
     return this.#isFixed ? this.host : (parseAddress(answer.self.address)?.host ?? this.host);
   }
 
-  /** Empty while an earlier lookup hangs. A late answer still counts. */
+  /**
+   * Resolves a name, or returns an empty list while an earlier lookup is still hanging. A late result still updates
+   * `resolved`.
+   */
   async #lookUp(host: string): Promise<readonly string[]> {
     if (isIP(host) !== 0) return [host];
     if (this.#asked.has(host)) return [];
@@ -86,6 +97,7 @@ export class WorkerAddress implements WorkerPlace {
   }
 }
 
+/** Whether there are addresses, and all of them belong to this host's own interfaces, other than loopback. */
 async function areOwn(addresses: readonly string[]): Promise<boolean> {
   for (const ip of addresses) if (isLoopback(ip) || (await sourceTowards(ip)) !== ip) return false;
   return addresses.length > 0;

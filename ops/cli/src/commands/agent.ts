@@ -1,4 +1,8 @@
-/** `patina agent --config FILE`: runs an agent of either tier in this process, until SIGTERM or Ctrl-C. */
+/**
+ * Implements `patina agent --config FILE`, which runs an agent in this process until SIGTERM or Ctrl-C. The cluster
+ * name in the configuration decides whether the agent is a worker or a router. This file also has the restart loop that
+ * `patina join` uses on hosts without systemd.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { Writable } from "node:stream";
@@ -10,9 +14,9 @@ import { PROGRAMS } from "@patina/provisioning";
 import type { Command } from "commander";
 import { z } from "zod";
 
-/** The rest of the file is checked by the agent itself. */
+/** Reads only the cluster section of the configuration. The agent validates the rest itself. */
 const clusterOnly = z.looseObject({ cluster: agentConfigSchema.shape.cluster });
-/** Characters of an agent's error output that are kept, to find why it has ended. */
+/** How many characters from the end of an agent's error output are kept, to find out why it exited. */
 const LAST_WORDS_MAX = 8192;
 
 export function addAgent(program: Command): void {
@@ -34,7 +38,11 @@ async function runAgent(config: string): Promise<void> {
   await import(pathToFileURL(main).href);
 }
 
-/** For hosts without a supervisor. An agent ends to take a restored state or a disk that works again, and is then started again. Any other end is this command's. */
+/**
+ * Runs the agent as a child process, for hosts without a service manager. An agent exits on purpose when its cluster
+ * has been restored or its disk works again, and is restarted in those two cases. After any other exit, this command
+ * exits with the agent's status.
+ */
 export async function keepAgentRunning(config: string): Promise<void> {
   const args = [programOf(config), "--config", config, "--exit-with-parent"];
   for (let isRestored = true; isRestored;) {
@@ -44,8 +52,8 @@ export async function keepAgentRunning(config: string): Promise<void> {
       isStopped = true;
       agent.stdin.end();
     };
-    agent.stdin.on("error", () => undefined); // The agent has ended already.
-    // A pipe straight into a log on a full disk would end at the first error.
+    agent.stdin.on("error", () => undefined); // The agent has already exited.
+    // Write errors are ignored. Piping directly to a log on a full disk would stop at the first error.
     agent.stderr
       .on("data", (text) => (lastWords = (lastWords + String(text)).slice(-LAST_WORDS_MAX)))
       .pipe(new Writable({ write: (text: Buffer, _, done) => void process.stderr.write(text, () => done()) }));

@@ -1,4 +1,8 @@
-/** `patina apps list`: every app with its health and its regions, the worst first. */
+/**
+ * Implements `patina apps list`, which prints one page of the fleet's apps with their health and regions. The table
+ * shows the least healthy apps first. The list comes from a router, or from a worker if the fleet has a single region
+ * and no routers.
+ */
 import { type Answer, API, HEALTH_FILTERS } from "@patina/contract";
 import { ago, type AppState, causeText, changedText, shellWord, uncheckedText } from "@patina/health";
 import { findFleetAgent } from "@patina/operator";
@@ -40,7 +44,8 @@ async function listApps(options: Flags): Promise<void> {
   const { limit, after, health } = options;
   const fleet = await fleetToRead(options);
   const agent = await findFleetAgent(fleet);
-  // Scripts page through the JSON by name, and an app's health may change between two pages.
+  // Unfiltered JSON is sorted by name, because a script that pages through it could otherwise miss an app whose health
+  // changes between two pages.
   const order = options.output === "json" && health === undefined ? "name" : "health";
   // Routers of 0.4.0 know only the older name of this filter.
   const query = { limit, after, order, ...(health && { health: health === "unhealthy" ? "hurt" : health }) };

@@ -1,4 +1,8 @@
-/** `patina apps list|resolve|watch|withdraw`: in which regions apps run, according to the global tier and the regions. */
+/**
+ * Defines the `patina apps` command group, and implements two of its subcommands. `resolve` looks up where an app is
+ * running, once or continuously. `withdraw` confirms that a region really has lost many apps at once. A region holds
+ * back such a mass removal from the global index, in case it is a mistake.
+ */
 import { authorizedFetch, PatinaClient } from "@patina/api/client";
 import { AppError, type ErrorCode, messageOf, EXIT, printable } from "@patina/base";
 import { connect, PatinaError } from "@patina/client";
@@ -75,13 +79,16 @@ export function addApps(program: Command): void {
     .action(withdrawApps);
 }
 
-/** Asks every agent of the region, since each holds the removals back and any of them may publish next. */
+/**
+ * Sends the confirmation to every agent of the region, because each one holds back the removals, and any of them may
+ * become the publisher.
+ */
 async function withdrawApps(options: CommonOptions & DestructiveFlags & { region: string }): Promise<void> {
   const fleet = await fleetOf(options);
   const agents = agentsOf(fleet, options.region);
   if ((await answeringFor(fleet)).kind === "standalone")
     note("A standalone fleet has no index, so its apps disappear with their rows and need no confirmation.");
-  // An agent that does not answer is named below.
+  // Failures are ignored while counting. Unreachable agents are reported after the confirmation below.
   const borders = await Promise.allSettled(
     agents.map(async ({ api }) => new PatinaClient(api).call(API.getBorder, { timeoutMs: COUNTED_WITHIN_MS })),
   );
@@ -142,9 +149,12 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   if (placement.result === "unknown") process.exitCode = EXIT.unreachable;
 }
 
-/** Goes on at another agent when one fails. Prints nothing while no region has told its machines. */
+/**
+ * Prints the app's endpoints after every change, and switches to another agent if the current one fails. Prints nothing
+ * until a region has reported its machines.
+ */
 async function watchApp(app: string, { near, regions, ...options }: ResolveFlags): Promise<void> {
-  urlOf(API.watchApp, { path: { app } }); // Refuses a name that no URL can have.
+  urlOf(API.watchApp, { path: { app } }); // Throws if the name cannot be part of a URL.
   const fleet = await fleetToRead(options);
   const entrance = entranceOf(fleet);
   const { agents } = await resolvingAgent(fleet, app, near);
@@ -168,7 +178,8 @@ async function watchApp(app: string, { near, regions, ...options }: ResolveFlags
 }
 
 function placementText(app: string, { result, complete, regions, missing }: PlacementDocument): string {
-  const colour = result === "found" ? pc.green : result === "absent" ? pc.yellow : pc.red;
+  const colourUnlessFound = result === "absent" ? pc.yellow : pc.red;
+  const colour = result === "found" ? pc.green : colourUnlessFound;
   let text = `${printable(app)}: ${colour(result)}${complete ? "" : pc.dim(" (incomplete)")}\n`;
   if (regions.length > 0) {
     text += renderTable(

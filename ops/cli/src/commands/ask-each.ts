@@ -1,10 +1,16 @@
-/** Sends one request to several agents at once. */
+/**
+ * Sends the same request to several agents in parallel. Commands use this for state that each agent keeps separately,
+ * such as its quarantine, where one failed agent should not hide the results of the others.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { asAppError, ERRORS } from "@patina/base";
 import type { FleetAgent } from "@patina/operator";
 import { note } from "../output.js";
 
-/** Returns the answers. An agent that fails is named on stderr and left out, and its error sets the exit status. */
+/**
+ * Returns the successful responses, each with its agent's name. A failure is reported on stderr, and sets the process's
+ * exit status.
+ */
 export async function askEach<T extends object>(
   agents: readonly FleetAgent[],
   ask: (client: PatinaClient) => Promise<T>,

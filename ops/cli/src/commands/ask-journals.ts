@@ -1,4 +1,8 @@
-/** Asks the fleet about its past. */
+/**
+ * Sends the history requests of commands such as `patina apps history` and `patina timeline`. Each worker records
+ * changes in its own journal, which has a gap for any time that the worker was down. A router deals with gaps by
+ * querying other workers. In a fleet without routers, this file does that instead.
+ */
 import { PatinaClient } from "@patina/api/client";
 import type { HistoryEnd } from "@patina/endpoints";
 import { findAgent, type Fleet, knowingAll } from "@patina/operator";
@@ -6,7 +10,10 @@ import { findAgent, type Fleet, knowingAll } from "@patina/operator";
 const OTHER_WORKERS_MAX = 2;
 const OTHER_WORKER_TIMEOUT_MS = 2000;
 
-/** A worker that was down has a gap in its journal. A router then asks other workers, so without routers the command does that itself. */
+/**
+ * Sends `request` to an agent that knows the whole fleet. If that agent is a worker and its response is incomplete,
+ * tries a few other workers. Returns the first complete response, or else the original one.
+ */
 export async function askJournals<T>(
   fleet: Fleet,
   request: (client: PatinaClient) => Promise<T>,
@@ -17,7 +24,7 @@ export async function askJournals<T>(
   const answer = await request(first);
   if (kind === "routers" || isWhole(answer)) return answer;
   for (const { api } of agents.filter((it) => it.api !== first.url).slice(0, OTHER_WORKERS_MAX)) {
-    // If this worker fails, the first answer stands, and names its gaps.
+    // A failure can be ignored, because the first response is still usable and lists its gaps.
     const other = await request(new PatinaClient(api, { timeoutMs: OTHER_WORKER_TIMEOUT_MS })).catch(() => undefined);
     if (other !== undefined && isWhole(other)) return other;
   }

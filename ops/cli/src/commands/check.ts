@@ -1,11 +1,15 @@
-/** `patina config check FILE`: finds what would keep an agent from starting or working, without starting it. */
+/**
+ * Implements `patina config check FILE`, which finds problems that would keep an agent from starting or working,
+ * without starting it. The checks themselves are in @patina/provisioning. This file prints their findings, also for
+ * `patina join`.
+ */
 import { checkAgent, type Finding } from "@patina/provisioning";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { type OutputFormat, print } from "../output.js";
 import { outputOption } from "./output-option.js";
 
-/** Like an agent that cannot start with its configuration. */
+/** The exit status for a failed check. An agent with an invalid configuration exits with the same status. */
 export const EXIT_CONFIG = 78;
 
 export function addConfig(program: Command): void {

@@ -1,4 +1,8 @@
-/** `patina checkpoint adopt`: declares a store to be a fleet's own, when neither an authority nor a member is left to prove it. */
+/**
+ * Implements `patina checkpoint adopt`, which records a fleet as the new owner of a cluster's checkpoints in an object
+ * store. A fleet normally proves that it owns its checkpoints by its CA or by one of its members. This command is for a
+ * fleet that was set up again after losing both.
+ */
 import { AppError } from "@patina/base";
 import { claimStore } from "@patina/checkpoint";
 import { openStore, PLAINTEXT } from "@patina/backup";

@@ -1,4 +1,8 @@
-/** Options and helpers of all checkpoint commands: the clusters to work on, and the checkpoints that their members remember. */
+/**
+ * Holds what the `patina checkpoint` subcommands share. It selects the clusters to work on, and fetches their
+ * checkpoint notes. A note is a record of a checkpoint that the cluster's members keep outside the object store, so
+ * comparing the notes with the store reveals lost checkpoints.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
@@ -13,8 +17,9 @@ export interface ClusterFlags extends CommonOptions {
 
 /** A member's record of a checkpoint, kept outside the object store. */
 export interface CheckpointNote {
-  /** `base`, `d2`, `d1`, `d0`, or `verified`. */
+  /** `base` for a full checkpoint, `d2`, `d1` or `d0` for a delta, or `verified` for one that passed a test restore. */
   readonly level: string;
+  /** The checkpoint's id. */
   readonly manifest: string;
   readonly atMs: number;
 }
@@ -28,6 +33,7 @@ export function withClusterOptions(command: Command): Command {
 export function clustersOf(fleet: Fleet, { region, global }: ClusterFlags): string[] {
   if (global === true || region === "global") return ["global"];
   if (region === undefined) return Object.keys(fleet.regions);
+  // Throws if the region is unknown.
   agentsOf(fleet, region);
   return [region];
 }
@@ -37,9 +43,9 @@ export async function findClusterAgent(fleet: Fleet, cluster: string): Promise<P
 }
 
 /**
- * The remembered checkpoints that the store must still have: the newest, the newest base and the newest verified one. Older
- * ones may have been pruned. Read the members' notes before you list the store: a checkpoint taken in between must not count as
- * lost.
+ * Returns the ids of the noted checkpoints that the store must still have: the newest one, the newest base and the
+ * newest verified one. Older checkpoints may have been pruned. Fetch the notes before you list the store, or a
+ * checkpoint that is taken in between would look lost.
  */
 export function expectedInStore(notes: readonly CheckpointNote[]): string[] {
   const taken = notes.filter(({ level }) => level !== "verified").toSorted((a, b) => a.atMs - b.atMs);
@@ -47,12 +53,12 @@ export function expectedInStore(notes: readonly CheckpointNote[]): string[] {
   return [...new Set(kept.map(({ manifest }) => manifest))];
 }
 
-/** Undefined if no member answers. */
+/** Fetches a cluster's checkpoint notes. Returns undefined if no member is reachable. */
 export async function notesOf(fleet: Fleet, cluster: string): Promise<readonly CheckpointNote[] | undefined> {
   return (await standingOf(fleet, cluster))?.notes;
 }
 
-/** The same, with the time for which changes have waited. */
+/** Like `notesOf`, but also returns how long changes have been waiting for a checkpoint. */
 export async function standingOf(
   fleet: Fleet,
   cluster: string,

@@ -1,4 +1,8 @@
-/** `patina checkpoint doctor [URL]`: tests whether an object store is fit for checkpoints. */
+/**
+ * Implements `patina checkpoint doctor [URL]`, which tests whether an object store supports the operations that
+ * checkpoints need. The tests run on this host with the operator's credentials. If the store is unusable, the command
+ * also looks for URL settings with which it works.
+ */
 import type { Command } from "commander";
 import {
   examineStore,
@@ -50,7 +54,7 @@ async function storeToTest(given: string | undefined, flags: ClusterFlags): Prom
 
 async function examine(url: string, { output }: { output: OutputFormat }): Promise<void> {
   const wallMs = (): number => systemNow().wallMs;
-  // An outage is a finding here.
+  // The S3 client must not wait for an outage to end, because this command should report the outage.
   const open = (at: string): ObjectStore => openObjectStore(at, { wallMs, s3Limits: { outageMs: 0 } });
   const options = { wallMs, nonce: newDbId() };
   const examination = await examineStore(open(url), options);

@@ -1,4 +1,8 @@
-/** `patina checkpoint verify --drill` and `info`: test restores, the age of checkpoints, and how long a restore takes. */
+/**
+ * Implements two commands that show whether backups are usable. `patina checkpoint verify --drill` has an agent run a
+ * drill, which is a test restore that is compared with live rows. Its recorded result is called a proof. `patina
+ * checkpoint info` shows the age and size of each cluster's newest checkpoint, and how long a test restore took.
+ */
 import { listCheckpoints, type Manifest, type Proof, readProofs, verifyCheckpoint } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { backlogText } from "@patina/health";
@@ -19,27 +23,32 @@ import {
 import { fleetOf } from "./options.js";
 import { checkpointArgument } from "./typed-times.js";
 
-/** Longer than any restore of data that fits on a worker. */
+/** This is long enough to restore any amount of data that fits on a worker. */
 const DRILL_TIMEOUT_MS = 3_600_000;
 
-/** The JSON output. Fields may be added, but none changes its meaning. */
+/** One cluster in the JSON output of `info`. Fields may be added, but existing ones must keep their meaning. */
 interface Info {
   readonly cluster: string;
   readonly checkpoints: number;
-  /** For how long changes have waited for a checkpoint, so what the cluster's loss would cost now. Null if no member says. */
+  /**
+   * How long changes have been waiting for a checkpoint. Losing the cluster now would lose the writes of this period.
+   * Null if no member reports it.
+   */
   readonly waitingSeconds: number | null;
   readonly newest: string | null;
   readonly ageSeconds: number | null;
   readonly verified: string | null;
   readonly verifiedAgeSeconds: number | null;
-  /** How long the newest drill of the verified checkpoint took to fetch, apply and check it. */
+  /** How long the latest test restore of the verified checkpoint took to fetch, apply and check it. */
   readonly restoreSeconds: number | null;
-  /** The size of the newest checkpoint with those it builds on: uncompressed, and as stored. */
+  /**
+   * The uncompressed size of the newest checkpoint and those it builds on. `storedBytes` is their size in the store.
+   */
   readonly bytes: number;
   readonly storedBytes: number;
   /**
-   * Checkpoints that the members remember but the store does not list, and the newest one if it cannot be restored. Null if no member
-   * answers, and the store shows no loss.
+   * The checkpoints that the members have recorded but the store does not list, plus the newest checkpoint if it cannot
+   * be restored. Null if no member is reachable and the store itself shows no damage.
    */
   readonly lost: readonly string[] | null;
 }
@@ -98,16 +107,22 @@ export async function info(options: ClusterFlags): Promise<void> {
         age(it.restoreSeconds),
         it.bytes,
         it.storedBytes,
-        it.lost === null ? "no member answers" : it.lost.length === 0 ? "none" : pc.red(it.lost.join(", ")),
+        lostText(it.lost),
       ]),
     ),
   );
 }
 
+function lostText(lost: Info["lost"]): string {
+  if (lost === null) return "no member answers";
+  return lost.length === 0 ? "none" : pc.red(lost.join(", "));
+}
+
 async function infoOf(fleet: Fleet, cluster: string): Promise<Info> {
   const objects = await openFleetStore(fleet, cluster);
   const { notes: noted, waitingMs } = (await standingOf(fleet, cluster)) ?? {};
-  // A directory tells its time by a write, and this command matters most while the store refuses writes.
+  // Reading a directory store's clock takes a write. The local clock is the fallback, because this command is needed
+  // most when the store rejects writes.
   const nowMs = await objects.now().catch(() => systemNow().wallMs);
   const listed = await listCheckpoints(objects, cluster);
   const newest = listed.at(-1);

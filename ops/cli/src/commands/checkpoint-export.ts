@@ -1,4 +1,8 @@
-/** `patina checkpoint export URL FILE`: writes a region's earlier state as a plain SQLite file. It needs only the store. */
+/**
+ * Implements `patina checkpoint export URL FILE`, which writes the data of a checkpoint to a plain SQLite file. An
+ * operator can then inspect a region's earlier state with any SQLite client. The command reads only the object store,
+ * so it works without a running agent.
+ */
 import { exportCheckpoint } from "@patina/restore";
 import { type Command, Option } from "commander";
 import { note, type OutputFormat, print, renderTable } from "../output.js";

@@ -1,4 +1,11 @@
-/** `patina checkpoint keygen` and `rotate-key`: the key file of a signed or encrypted store. */
+/**
+ * Implements `patina checkpoint keygen` and `rotate-key`, which manage the key file of a signed or encrypted checkpoint
+ * store. The file holds a key ring: the current key first, followed by older keys. These keys unlock the store's own
+ * key, which is kept in key records in the store.
+ *
+ * A rotation takes two runs. The first adds a new key, which the operator distributes to all agents. The second, with
+ * `--retire`, deletes the old keys.
+ */
 import { existsSync, realpathSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { AppError, asAppError, must } from "@patina/base";
@@ -60,8 +67,9 @@ function keygen(file: string, { encrypt }: { encrypt?: boolean }): void {
 }
 
 /**
- * Writes the key file before the store, so that the file always opens the store. If a run is killed in between, the next run
- * completes the rotation and creates no further key.
+ * Adds a key, or retires the old keys. The key file is written before the store, so that the file can always open the
+ * store. If the command is killed between the two writes, the next run completes the rotation instead of creating
+ * another key.
  */
 async function rotate(given: string | undefined, options: RotateFlags): Promise<void> {
   const { url, keyFile } = await toRotate(given, options);
@@ -86,7 +94,7 @@ async function rotate(given: string | undefined, options: RotateFlags): Promise<
     const event = new ReportedEvent(fleet ?? { regions: {}, global: [] }, GLOBAL_CLUSTER, "rotate-key", objects.url);
     await event.begin("The current key opens the store. The same command deletes the rest of the old ones.");
     await event.around(async () => {
-      await rewrapStoreKey(objects, ring, newBytes); // An earlier release has written only one record.
+      await rewrapStoreKey(objects, ring, newBytes); // A store written by an earlier release has only one key record.
       write(keyFile, { ...ring, keys: [must(ring.keys[0], "a current key")] });
       await retireOldKeys(objects, ring);
     });
@@ -101,7 +109,7 @@ async function rotate(given: string | undefined, options: RotateFlags): Promise<
   );
 }
 
-/** What the command line leaves out is the fleet's. */
+/** Returns the store and the key file to rotate. Whichever the command line omits is taken from the fleet. */
 async function toRotate(url: string | undefined, options: RotateFlags): Promise<{ url: string; keyFile: string }> {
   if (url !== undefined && options.keyFile !== undefined) return { url, keyFile: options.keyFile };
   const fleet =
@@ -128,7 +136,7 @@ function noKeyFile(): AppError {
   });
 }
 
-/** The fleet whose directory has this file as its present key. */
+/** Returns the fleet whose directory holds this file as its current checkpoint key, if there is one. */
 async function directoryWith(keyFile: string | undefined): Promise<Fleet | undefined> {
   if (keyFile === undefined || !existsSync(keyFile)) return undefined;
   for (const path of [keyFile, realpathSync(keyFile)]) {
@@ -142,7 +150,10 @@ async function directoryWith(keyFile: string | undefined): Promise<Fleet | undef
   return undefined;
 }
 
-/** Adding a key needs no fleet, so one that cannot be found has no say. `--retire` reports that error later. */
+/**
+ * Finds the fleet that uses the key file. A failure to find it is ignored, because adding a key works without a fleet.
+ * `--retire` reports that failure later.
+ */
 async function ownerOf(keyFile: string, options: RotateFlags): Promise<KeyOwner | undefined> {
   const directory = await directoryWith(keyFile);
   const fleet = directory ?? (await namedFleet(options).catch(() => undefined));
@@ -175,7 +186,10 @@ async function refuseNeededKey(url: string, { keys }: KeyRing, fleet: Fleet | un
   );
 }
 
-/** Not a finding, since every checkpoint can be read, and stores of earlier releases have only one record. */
+/**
+ * Tells the operator if a store has fewer intact key records than it should. This does not fail a verification, because
+ * every checkpoint is still readable, and stores written by earlier releases have only one record.
+ */
 export async function noteKeyCopies(fleet: Fleet, clusters: readonly string[]): Promise<void> {
   const located = await Promise.all(clusters.map(async (it) => locateFleetStore(fleet, it)));
   for (const [url, keyFile] of new Map(located.map((it) => [it.store, it.keyFile]))) {

@@ -1,4 +1,8 @@
-/** `patina checkpoint prune`: shows which checkpoints the retention policy deletes, and why. `--yes` deletes them. */
+/**
+ * Implements `patina checkpoint prune`, which applies a retention policy to the checkpoint store. Without `--yes`, it
+ * only shows which checkpoints would be deleted, and why. Deletion takes two runs: the first marks the expired
+ * checkpoints, and a run at least a day later deletes them.
+ */
 import { AppError, EXIT } from "@patina/base";
 import { prune, type PruneReport, RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
 import { askAgents, openFleetStore } from "@patina/restore";

@@ -1,4 +1,8 @@
-/** `patina checkpoint share URL --group GROUP`: lets a group read and write a store's directory, and nobody else but the owners. */
+/**
+ * Implements `patina checkpoint share URL --group GROUP`, for a checkpoint store that is a directory. Agents and
+ * operators run as different Unix users, but all need to read and write the store. The command gives one group that
+ * access, and denies it to everyone else except the files' owners.
+ */
 import { EXIT } from "@patina/base";
 import { directoryOf, shareDirectory, type Sharing } from "@patina/checkpoint";
 import { groupIdOf } from "@patina/provisioning";

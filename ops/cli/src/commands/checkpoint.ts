@@ -1,6 +1,8 @@
 /**
- * `patina checkpoint create|list|show|verify`; the other subcommands are in the files beside this one. Only `create` needs a
- * running agent; the others read the object store.
+ * Defines the `patina checkpoint` command group, which manages a cluster's backups in the object store. This file
+ * implements `create`, `list`, `show` and `verify`, and the `checkpoint-*.ts` files implement the other subcommands.
+ * `create` needs a running agent. The other three can read the store directly, so they also work while the cluster is
+ * down.
  */
 import { AppError, EXIT } from "@patina/base";
 import {
@@ -104,7 +106,7 @@ async function create(options: ClusterFlags): Promise<void> {
 
 async function list(url: string | undefined, options: ClusterFlags & { keyFile?: string }): Promise<void> {
   const byCluster = url === undefined ? await listOfFleet(options) : await listAt(url, options);
-  // The store sorts by generation, which would put the openings of all restores first.
+  // Sort by time, because the store's order would put the checkpoints that restores began with first.
   const entries = [...byCluster].flatMap(([cluster, listed]) =>
     listed.toSorted((a, b) => a.takenAtMs - b.takenAtMs).map((entry) => ({ cluster, ...entry })),
   );
@@ -118,7 +120,8 @@ async function list(url: string | undefined, options: ClusterFlags & { keyFile?:
 
 async function listOfFleet(options: ClusterFlags): Promise<Map<string, CatalogEntry[]>> {
   const [fleet, byCluster] = [await fleetToRead(options), new Map<string, CatalogEntry[]>()];
-  // On a host, only the agent has the key and the credentials of the store.
+  // When the command uses a host's local socket, it gets the list from the agent, because only the agent has the
+  // store's key and credentials.
   const isOnHost = isLocalSocket(entranceOf(fleet)?.through);
   const listOf = async (cluster: string): Promise<CatalogEntry[]> =>
     isOnHost
@@ -190,7 +193,10 @@ async function orMissing(id: string, ask: () => Promise<VerifyReport>): Promise<
   }
 }
 
-/** Checkpoints that the members remember but the store does not list. The store itself cannot know what it has lost. */
+/**
+ * Finds the checkpoints that the members have recorded but the store does not list. Reading only the store would not
+ * reveal such a loss.
+ */
 async function lostOf(fleet: Fleet, cluster: string, objects: ObjectStore): Promise<Finding[]> {
   const notes = (await notesOf(fleet, cluster)) ?? [];
   const listed = new Set((await listCheckpoints(objects, cluster)).map(({ id }) => id));

@@ -1,4 +1,7 @@
-/** `--region` and `--global`, for commands that work on exactly one cluster. */
+/**
+ * Adds the `--region` and `--global` options to commands that work on exactly one cluster, such as `patina token
+ * create`. A cluster is either one region or the global tier, so the user must pass one of the two options.
+ */
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { Command } from "commander";

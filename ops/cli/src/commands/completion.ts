@@ -1,4 +1,7 @@
-/** `patina completion bash|zsh|fish`: prints a script that completes commands, flags and their choices. */
+/**
+ * Implements `patina completion bash|zsh|fish`, which prints a tab-completion script for that shell. The script is
+ * generated from the command definitions, and completes commands, flags and their allowed values.
+ */
 import { Argument, type Command } from "commander";
 import { SCRIPTS } from "../completion/scripts.js";
 import { wordsOf } from "../completion/words.js";

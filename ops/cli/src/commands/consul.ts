@@ -1,4 +1,8 @@
-/** `patina consul compare`: says whether Consul's callers would get the same instances from Patina. */
+/**
+ * Implements `patina consul compare`, which checks whether Consul's clients would get the same service instances from
+ * Patina. Operators run it during a migration, before they switch clients over. It compares each Consul datacenter with
+ * a Patina region, and fails if a difference persists that `--accept` does not allow.
+ */
 import { AppError, EXIT, printable } from "@patina/base";
 import { findRegionAgent } from "@patina/operator";
 import { assertMayRead, compareCatalogs, type Compared, ConsulApi, datacentersOf, isNamedBy } from "@patina/registrar";
@@ -17,9 +21,9 @@ interface CompareFlags extends CommonOptions {
 
 type Result = Compared & { readonly datacenter: string; readonly region: string | null };
 
-/** Several times what a change takes to reach either catalog. */
+/** The default for `--within`. It is several times longer than a change takes to reach either catalog. */
 const WITHIN_SECONDS = 5;
-/** The table cuts a longer reason. JSON has all of it. */
+/** The table truncates longer reasons. JSON output has the full text. */
 const REASON_CHARS_MAX = 160;
 
 export function addConsul(program: Command): void {
@@ -70,17 +74,16 @@ async function compare(services: readonly string[], flags: CompareFlags): Promis
       note("If none of the clients that you move depends on a difference, pass its name to --accept.");
     process.exitCode = EXIT.findings;
   }
-  // A misspelt service, or a token without rights, must not pass for a finished move.
+  // A misspelt service or a token without permissions also yields no differences, which must not look like a successful
+  // migration.
   else if (unknown.length > 0 || results.every((it) => it.services === 0)) process.exitCode = EXIT.absent;
 }
 
 function textOf({ datacenter, services, instances, differences, accepted }: Result): string {
   if (services === 0 && differences.length === 0)
     return `${datacenter}: ${pc.yellow("no service to compare")}. Check the names, and Consul's token\n`;
-  const verdict =
-    differences.length === 0
-      ? pc.green(accepted.length > 0 ? "only accepted differences" : "no difference")
-      : pc.red(counted(differences.length, "difference"));
+  const successText = accepted.length > 0 ? "only accepted differences" : "no difference";
+  const verdict = differences.length === 0 ? pc.green(successText) : pc.red(counted(differences.length, "difference"));
   const line = `${datacenter}: ${verdict} in ${counted(services, "service")} with ${counted(instances, "passing instance")}\n`;
   const isGeneral = ({ field }: { field: string }): boolean => field === "unsupported" || field === "hidden";
   const ofInstances = differences

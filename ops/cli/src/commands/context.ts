@@ -1,4 +1,8 @@
-/** `patina context`: names the fleets that a person works on, by the URL of any agent. */
+/**
+ * Implements `patina context`, which lists, adds, selects and removes contexts. As in kubectl, a context is a saved
+ * name for a fleet, and holds the URL of any one of its agents. Other commands use the selected context when the user
+ * specifies no fleet.
+ */
 import { AppError } from "@patina/base";
 import type { Command } from "commander";
 import { readContexts, writeContexts } from "../contexts/contexts.js";
@@ -21,6 +25,7 @@ export function addContext(program: Command): void {
       else if (url === undefined) use(name);
       else add(name, url);
     });
+  // These hidden subcommands keep the syntax of earlier releases working.
   const former = (name: string): Command => context.command(name, { hidden: true });
   former("add").argument("<name>").argument("<url>").action(add);
   former("use").argument("<name>").action(use);

@@ -1,4 +1,7 @@
-/** The summary that `patina dev` prints when the fleet is ready: regions, apps, addresses and commands to try. */
+/**
+ * Builds the summary that `patina dev` prints once its local fleet is ready. The summary lists the regions with their
+ * addresses, the apps that run in the most regions, and a few commands to try.
+ */
 import { must } from "@patina/base";
 import { API } from "@patina/contract";
 import { findRouter } from "@patina/operator";

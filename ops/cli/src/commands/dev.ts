@@ -1,4 +1,8 @@
-/** `patina dev`: runs a two-tier fleet with sample data on this host until Ctrl-C. */
+/**
+ * Implements `patina dev`, which runs a complete fleet on this host for trying Patina out. It starts three regions and
+ * a global tier, and fills them with sample machines or replays a recorded workload (a trace). The fleet runs until
+ * Ctrl-C, and keeps its data for the next run.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, EXIT } from "@patina/base";
@@ -86,7 +90,10 @@ async function dev(flags: DevFlags): Promise<void> {
   }
 }
 
-/** Loads the sample once, or replays the trace. Then it waits until all copies and the index agree. Returns the difference if they do not. */
+/**
+ * Loads the sample or replays the trace, and waits until all replicas and the index agree. Returns a description of the
+ * problem if they do not agree in time.
+ */
 async function fill(
   fleet: LocalFleet,
   events: readonly TraceEvent[] | undefined,
@@ -95,7 +102,7 @@ async function fill(
 ): Promise<string | undefined> {
   const { fleet: file } = fleet.layout;
   if (events !== undefined) return replayTrace(file, events, speed);
-  // A second load would undo what the user has changed or deleted since.
+  // The sample is loaded only once, because loading it again would undo the user's changes and deletions.
   const mark = join(fleet.layout.dir, `sample-${machines}.loaded`);
   if (machines > 0 && !existsSync(mark)) {
     await loadSample(file, machines);

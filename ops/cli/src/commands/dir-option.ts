@@ -1,4 +1,8 @@
-/** Options of the commands that work on the fleet's directory. They load without the code that makes keys. */
+/**
+ * Defines the options of commands that use the fleet directory, where the operator keeps the fleet's CAs and its list
+ * of hosts. Several of these commands create join bundles, which are files with one host's configuration and keys. The
+ * options have their own module so that defining a command does not load the code that generates keys.
+ */
 import { type Command, InvalidArgumentError, Option } from "commander";
 
 export function withDir(command: Command): Command {

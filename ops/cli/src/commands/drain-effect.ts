@@ -1,4 +1,8 @@
-/** The one rule of both drains: they find out what would lose its last endpoint, and say so before they act. */
+/**
+ * Works out what a drain would break, so that `patina workers drain` and `patina region drain` can warn before they
+ * act. A drain takes a worker's or a region's machines out of all endpoint lists. An app is "stranded" if that would
+ * leave it without a healthy endpoint. Consul DNS names are checked separately, because they cover only one region.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { appNameProblem, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
@@ -15,39 +19,52 @@ export interface EffectFlags {
   readonly output: OutputFormat;
 }
 
-/** Without a worker, the whole region. */
+/** The worker to drain, or the whole region if `worker` is absent. */
 export interface Drained {
   readonly region: string;
   readonly worker?: string;
 }
 
-/** As `-o json` prints it. An empty list means that the drain is harmless, so a list is null instead while apps are unchecked. */
+/**
+ * The effect of a drain, as `-o json` prints it. Scripts take an empty list to mean that the drain is harmless, so a
+ * list is null instead of empty if some apps could not be checked.
+ */
 export interface Effect {
+  /** The apps that would be stranded. */
   readonly only_here: readonly string[] | null;
+  /** The Consul DNS names that would stop resolving. */
   readonly consul_names: readonly string[] | null;
-  /** The apps that could not be looked up, and the first reason. */
+  /** The apps that could not be looked up, and the reason for the first failure. */
   readonly unchecked?: { readonly apps: readonly string[]; readonly checked: number; readonly reason: string };
 }
 
 const NAMED_MAX = 20;
-/** The region that a worker without routers reports as missing. */
+/** The placeholder that a worker reports as a missing region when it cannot query a router. */
 const ALL_OTHERS = "(all others)";
 const ATTEMPTS_PER_APP = 2;
-/** After so many lookups in a row without any answer, the other apps are not tried, since each would wait for its timeout. */
+/**
+ * After this many consecutive lookups without a response, the remaining apps are skipped, because each would wait for
+ * its timeout.
+ */
 const UNANSWERED_MAX = 100;
-/** What a name below `consul` can have as its app, and as its tag. */
+/** The app names and tags that can appear in a Consul DNS name. */
 const IN_NAME = { app: /^[\w-]+$/, tag: /^[\w.-]+$/ };
 
+/** Adds `--dry-run` and `--force`. The parameter `force` is the help text for the latter. */
 export function withEffect(command: Command, force: string): Command {
   return command
     .option("--dry-run", "only name the apps that would have no endpoint, and the Consul names that would end")
     .option("--force", force);
 }
 
-/** A name below `service.consul` has only the machines of the caller's region, so it ends although the app runs elsewhere. */
+/**
+ * Computes the effect of a drain on one app. A name under `service.consul` returns only machines in the client's
+ * region, so it can stop resolving even though the app runs elsewhere.
+ */
 export function effectOnApp(app: string, endpoints: readonly Endpoint[], { region, worker }: Drained) {
   const isDrained = (it: Endpoint): boolean => it.region === region && (worker === undefined || it.worker === worker);
-  // A machine of a silent worker or a lost region is listed too, and may well be dead.
+  // Only healthy endpoints count. The list can also have machines of an unreachable worker or region, which may be
+  // dead.
   const stays = (it: Endpoint): boolean => !isDrained(it) && it.health === "passing";
   const namesOf = (some: readonly Endpoint[]): string[] =>
     some.flatMap(({ tags = [] }) => [
@@ -63,7 +80,9 @@ export function effectOnApp(app: string, endpoints: readonly Endpoint[], { regio
   };
 }
 
-/** `find` gives a router, or a worker, which asks one. */
+/**
+ * Looks up each app, and computes the drain's effect. `find` returns the agent to query, which is a router or a worker.
+ */
 export async function effectOf(
   find: () => Promise<PatinaClient>,
   apps: readonly string[],
@@ -112,7 +131,10 @@ export function printEffect({ output }: EffectFlags, drained: Drained, effect: E
   print(output, { ...drained, ...effect }, () => `${lines.join("\n")}\n`);
 }
 
-/** A person gets the time to cancel a drain that costs something. A script goes on at once. */
+/**
+ * Prints a warning for each loss. On a terminal, a countdown then gives the operator time to cancel. Scripts continue
+ * immediately.
+ */
 export async function announce({ force }: EffectFlags, drained: Drained, effect: Effect): Promise<void> {
   const losses = lossesOf(drained, effect);
   for (const loss of losses) note(`${pc.yellow("warning")} ${loss}`);
@@ -126,7 +148,7 @@ function lossesOf({ region }: Drained, effect: Effect): string[] {
   return [...strandedTexts(effect), ...(names?.length ? [consul(names)] : [])];
 }
 
-/** Empty if every app also runs elsewhere. */
+/** Describes the stranded and the unchecked apps. Returns an empty list if every app also runs elsewhere. */
 export function strandedTexts({ only_here: apps, unchecked }: Effect): string[] {
   const stranded = apps?.length
     ? [`${counted(apps.length, "app")} ${apps.length === 1 ? "runs" : "run"} nowhere else: ${listed(apps)}`]

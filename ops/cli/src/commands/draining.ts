@@ -1,4 +1,8 @@
-/** What the drains of a worker and of a region share: choosing an agent, and waiting for the lists. */
+/**
+ * Holds the steps that `patina workers drain` and `patina region drain` share. A drain takes machines out of all
+ * endpoint lists, but needs time to reach every agent. This file chooses a well-connected agent to record the drain,
+ * and implements `--wait`, which polls until no agent lists the machines any more.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, durationMs, messageOf } from "@patina/base";
@@ -17,12 +21,12 @@ export interface WaitFlags {
 
 type Progress = Pick<Answer<typeof API.drainRegion>, "listing" | "unasked" | "silent" | "unconfirmed">;
 
-/** Orders a drain with these options. */
+/** Sends the drain request with the given options. It is called repeatedly while waiting. */
 type Order<T> = (options: { readonly query?: { readonly wait_ms: number }; readonly timeoutMs?: number }) => Promise<T>;
 
-/** An agent that has restarted and finds no peer holds writes back for 15 s. */
+/** This must exceed the 15 s for which a restarted agent delays writes if it finds no peer. */
 const ANSWER_WITHIN_MS = 30_000;
-/** Longer than the DNS's records and the guides' proxies keep an endpoint. */
+/** This is longer than DNS caches, and proxies that are configured as in the manual, keep an endpoint. */
 const GRACE_MS = 10_000;
 const TIMEOUT_MS = 60_000;
 const PROBE_TIMEOUT_MS = 2000;
@@ -43,24 +47,38 @@ export function withWait(command: Command): Command {
     .addOption(time("--timeout <time>", "with --wait: give up on the lists after this time", TIMEOUT_MS));
 }
 
-/** Whether a worker's own agent is asked first. By default it comes last, since it may be about to fail. */
+/**
+ * Says whether to try the affected worker's own agent first. By default it is tried last, because it may be about to
+ * fail.
+ */
 export interface OwnAgent {
   readonly worker: string;
   readonly isFirst?: boolean | undefined;
 }
 
-/** An agent that reaches most of its region, so that its order gets everywhere. */
+/**
+ * Returns an agent that can reach most of its region, so that a change made there replicates widely. Falls back to any
+ * reachable agent.
+ */
 export async function orderingAgent(fleet: Fleet, region: string, own?: OwnAgent): Promise<PatinaClient> {
-  const rankOf = (name: string): number => (name !== own?.worker ? 0 : own.isFirst === true ? -1 : 1);
+  const rankOf = (name: string): number => {
+    if (name !== own?.worker) return 0;
+    return own.isFirst === true ? -1 : 1;
+  };
   const agents = agentsOf(fleet, region).toSorted((a, b) => rankOf(a.name) - rankOf(b.name));
   for (const { api } of agents) {
     const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
-    const state = await client.call(API.getRegion, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => undefined); // If no agent is right, the request below meets the error again.
+    // Errors are ignored here. If no agent qualifies, the fallback below reports them.
+    const state = await client.call(API.getRegion, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => undefined);
     if (state?.cut_off === false) return client;
   }
   return new PatinaClient((await findRegionAgent(fleet, region)).url, { timeoutMs: ANSWER_WITHIN_MS });
 }
 
+/**
+ * Directly queries the agents that the draining agent could not reach, since this host may still reach them. Returns
+ * those that still list the machines (`listing`), and the errors of failed requests (`unasked`).
+ */
 async function askSilent({ silent }: Progress): Promise<{ listing: string[]; unasked: string[] }> {
   const found = { listing: [] as string[], unasked: [] as string[] };
   await mapLimited(silent?.apis ?? [], async (api) => {
@@ -75,7 +93,11 @@ async function askSilent({ silent }: Progress): Promise<{ listing: string[]; una
   return found;
 }
 
-/** Throws `not-ready` if a list still has the machines after the timeout. Silent routers only cause a warning, so that hosts can shut down without them. */
+/**
+ * Sends the drain, and with `--wait` waits for it to take effect. Throws `not-ready` if an agent still lists the
+ * machines after the timeout. Unreachable routers cause only a warning, so that hosts can shut down during a router
+ * outage.
+ */
 export async function drainWith<T extends Progress>(order: Order<T>, flags: WaitFlags): Promise<T> {
   if (flags.wait !== true) return order({});
   const deadlineMs = monotonicMs() + flags.timeout;

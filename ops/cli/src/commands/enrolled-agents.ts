@@ -1,4 +1,8 @@
-/** Finds the agents of a region that the fleet's directory does not list, because their hosts have enrolled. */
+/**
+ * Finds the agents of a region that are missing from the operator's fleet directory. Hosts that enrol themselves with a
+ * join token are never added to that directory, so they have to be discovered through running agents. Removing a host
+ * needs them, because its revocation must reach every agent.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import { type Fleet, type FleetAgent, learnApi, mapLimited } from "@patina/operator";
@@ -6,12 +10,13 @@ import { contextUrl } from "../contexts/contexts.js";
 import { rememberedFleet } from "../contexts/remembered-fleets.js";
 
 const TIMEOUT_MS = 3000;
-/** Agents that are asked for the region's members, besides the listed ones. */
+/** The maximum number of agents that are queried for the region's members in one attempt. */
 const ASKED_MAX = 20;
 
 /**
- * Adds the running members that any agent of the region knows. If the listed ones are down, the routers and the operator's context lead
- * to others. The agent at `distrusted` is not asked. Call `useCaller` first.
+ * Returns the fleet with the region's other running members added. If all listed agents are down, the function tries
+ * addresses from the routers and from the operator's context. It never queries the agent at `distrusted`, which is the
+ * host being revoked. Call `useCaller` first, to set up credentials.
  */
 export async function withEnrolled(fleet: Fleet, region: string, distrusted: string): Promise<Fleet> {
   const listed = fleet.regions[region] ?? [];
@@ -46,7 +51,10 @@ async function publishedBy(routers: readonly FleetAgent[], region: string): Prom
   return answers.flatMap((answer) => answer?.regions.find((it) => it.region === region)?.apis ?? []);
 }
 
-/** The context may be another fleet's, so only addresses count at which TLS shows whose agent answers. */
+/**
+ * Returns the region's addresses as last discovered through PATINA_ADDR or the context. These may belong to another
+ * fleet, so only HTTPS addresses are used, where the certificate proves which fleet responds.
+ */
 function lastSeen(region: string): string[] {
   try {
     const url = (process.env["PATINA_ADDR"] ?? contextUrl(false))?.replace(/\/$/, "");
@@ -54,6 +62,6 @@ function lastSeen(region: string): string[] {
     const agents = rememberedFleet(url)?.regions[region] ?? [{ api: url }];
     return agents.flatMap(({ api }) => (api.startsWith("https:") ? api : []));
   } catch {
-    return []; // This command needs no context, so a wrong one must not stop it.
+    return []; // The context is optional here, so an invalid one must not fail the command.
   }
 }

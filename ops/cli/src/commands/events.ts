@@ -1,4 +1,7 @@
-/** `patina events`: who did what, when and why, and whether it finished. */
+/**
+ * Implements `patina events`, which prints the audit log: who ran which operation, when and why, and whether it
+ * finished. Each cluster records its own events, so the command queries one agent per cluster and merges the results.
+ */
 import { asAppError, ERRORS, messageOf } from "@patina/base";
 import { type Answer, API, EVENTS_PAGE } from "@patina/contract";
 import { pendingText, whoText } from "@patina/health";
@@ -77,5 +80,6 @@ export function secondOf(at: string): string {
 }
 
 export function outcomeText(outcome: Event["outcome"]): string {
-  return (outcome === "done" ? pc.green : outcome === "failed" ? pc.red : pc.yellow)(outcome);
+  if (outcome === "done") return pc.green(outcome);
+  return outcome === "failed" ? pc.red(outcome) : pc.yellow(outcome);
 }

@@ -1,4 +1,8 @@
-/** Decides the first and the last lines of `patina apps explain`: the verdict, and the command to run next. */
+/**
+ * Draws the conclusions for `patina apps explain` from the facts that `explain-facts.ts` has gathered. It produces the
+ * verdict at the top of the output, such as "web is down", and the next steps at the bottom. In the facts, a region's
+ * `says` field is its own report on the app, and is null if the region did not respond.
+ */
 import { printable } from "@patina/base";
 import { REASON_TEXTS } from "@patina/endpoints";
 import { causeText, count, shellWord } from "@patina/health";
@@ -12,7 +16,7 @@ export interface Advice {
 }
 
 const NAMED_MAX = 3;
-/** Agents of 0.4.0 send only the text. */
+/** Maps a reason's text back to its code, because agents of 0.4.0 send only the text. */
 const CAUSE_BY_TEXT = new Map(Object.entries(REASON_TEXTS).map(([cause, text]) => [text, cause]));
 
 export function adviseOn(facts: Explained, nowMs: number, tag?: string): Advice {
@@ -27,12 +31,12 @@ export function adviseOn(facts: Explained, nowMs: number, tag?: string): Advice 
   return { state, summary, next: next.length > 0 ? next : [generalStep(facts, state)] };
 }
 
-/** Whether the region has not answered, so that its machines are only known from earlier. */
+/** Whether the region did not respond, in which case only its last known machines are available. */
 export function isUnreachableRegion({ regions }: Explained, name: string): boolean {
   return regions.some(({ region, says }) => region === name && says === null);
 }
 
-/** The machines that are meant to serve, and do not. */
+/** Returns the cause for each machine that should be serving traffic but is not. */
 function causesOf({ regions }: Explained) {
   return regions.flatMap(({ region, says }) =>
     (says?.not_passing_machines ?? []).flatMap(({ why, cause = CAUSE_BY_TEXT.get(why), worker }) =>

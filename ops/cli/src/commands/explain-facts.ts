@@ -1,4 +1,8 @@
-/** Gathers what `patina apps explain` shows: the endpoint list, each region's own account of the app, and the app's history. */
+/**
+ * Gathers the facts for `patina apps explain`: the app's endpoint list, each region's own report on the app, and the
+ * app's recent history. A router normally collects the regions' reports. If no router is available, this file queries
+ * workers directly, and returns their reports in the same format.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, appNameProblem, asAppError, messageOf } from "@patina/base";
 import { type Answer, API, HISTORY_PAGE } from "@patina/contract";
@@ -11,8 +15,9 @@ import { type Resolving, resolvingAgent } from "./resolving-agent.js";
 type Tiers = Answer<typeof API.explain>;
 
 export interface Explained extends Tiers {
+  /** How the app's traffic is split between regions and machines. */
   readonly shares: Answer<typeof API.getShares> | undefined;
-  /** What a lookup returns. */
+  /** The endpoints that a lookup of the app returns. */
   readonly endpoints: readonly Endpoint[];
   readonly history: History;
   readonly answered_by: "router" | "worker";
@@ -30,7 +35,7 @@ export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: Expl
   const resolving = await withRouter(fleet, await resolvingAgent(fleet, app, near));
   const { agent, kind, doubt } = resolving;
   const asked = { path: { app }, timeoutMs: TIMEOUT_MS };
-  // A name that cannot be published has no endpoint list, and the regions' accounts say why.
+  // An invalid app name has no endpoint list. The regions' reports explain what is wrong with the name.
   const hasList = appNameProblem(app) === undefined;
   const [tiers, shares, list, history] = await Promise.all([
     kind === "routers" ? agent.call(API.explain, asked) : tiersAtWorkers(resolving, app),
@@ -43,14 +48,20 @@ export async function gatherFacts(fleet: Fleet, app: string, { near, tag }: Expl
   return { ...tiers, shares, endpoints: list?.endpoints ?? [], history, answered_by: answeredBy };
 }
 
-/** A router explains more, and a caller that needs a tunnel to a worker may still reach one. */
+/**
+ * Switches from a worker to a router if possible, because a router knows more. A user who needs a tunnel to reach a
+ * worker may still reach a router directly.
+ */
 async function withRouter(fleet: Fleet, resolving: Resolving): Promise<Resolving> {
   if (resolving.kind !== "workers" || resolving.workers !== undefined) return resolving;
   const router = await findRouter(fleet).catch(() => undefined);
   return router === undefined ? resolving : { kind: "routers", agent: router, agents: fleet.global };
 }
 
-/** Gives the workers' accounts the form of a router's explanation. There is no index, and no heartbeat to judge. */
+/**
+ * Builds an explanation in a router's format from the workers' reports. Workers have no index and receive no region
+ * heartbeats, so those fields get placeholder values.
+ */
 async function tiersAtWorkers({ agent, workers = new Map() }: Resolving, app: string): Promise<Tiers> {
   const ask = async (worker: PatinaClient) =>
     worker.call(API.explainInRegion, { path: { app }, timeoutMs: TIMEOUT_MS });

@@ -1,14 +1,22 @@
-/** The part of `patina apps explain` that follows an app from its regions through the global index to a router's map. */
+/**
+ * Renders the section of `patina apps explain` that traces how an app is published. A region advertises the app to the
+ * global index, and each router loads the index into its in-memory map. The section shows all three stages, and is
+ * printed with `--verbose` or when one of them has a fault. A region's `says` field is its own report on the app, and
+ * is null if the region did not respond.
+ */
 import { printable } from "@patina/base";
 import { pc } from "../colours.js";
 import { counted, renderTable } from "../output.js";
 import type { Explained } from "./explain-facts.js";
 
+/** The columns that only a router can fill in. They are hidden if a worker responded. */
 const ROUTER_COLUMNS = new Set(["grade", "heard", "circuit", "rtt", "advertises"]);
 /** A region delays a withdrawal for a few seconds on purpose, so the index may differ for this long after a change. */
 const PUBLISHED_WITHIN_MS = 20_000;
 
-/** Whether a region does not answer or is out of step, a row is quarantined, or the index disagrees with a region. */
+/**
+ * Whether a region is unreachable or out of sync, a row is quarantined, or the router's map disagrees with a region.
+ */
 export function hasIndexFault(facts: Explained, nowMs: number): boolean {
   const { router, regions, history, answered_by: answeredBy } = facts;
   const isFaulty = ({ region, grade, says }: Explained["regions"][number]): boolean => {
@@ -49,8 +57,9 @@ function mapText({ index, map }: Explained["router"]): string {
     ({ region, class: cls, generation, high_water: stamp, high_water_ms: ms, origin, version }) => {
       const route = inMap.get(region);
       const agrees = route?.class === cls && route.high_water === stamp;
-      const asMapped =
-        route === undefined ? pc.red("not in the map") : agrees ? "the same" : pc.yellow(`still ${route.class}`);
+      let asMapped = "the same";
+      if (route === undefined) asMapped = pc.red("not in the map");
+      else if (!agrees) asMapped = pc.yellow(`still ${route.class}`);
       return [region, cls, generation, new Date(ms).toISOString(), `${origin.slice(0, 8)}:${version}`, asMapped];
     },
   );

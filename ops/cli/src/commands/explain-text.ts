@@ -1,4 +1,8 @@
-/** Lays out `patina apps explain` for somebody on call: the verdict, the endpoints, the latest changes, and what to do next. */
+/**
+ * Renders the text output of `patina apps explain` for an operator on call. The verdict comes first, followed by the
+ * endpoints, the latest changes and the next steps. Empty sections are omitted. The facts come from `explain-facts.ts`,
+ * and the conclusions from `explain-advice.ts`.
+ */
 import { changeText, type Endpoint, formatAddress } from "@patina/endpoints";
 import { ago, duration } from "@patina/health";
 import { pc } from "../colours.js";
@@ -16,7 +20,7 @@ export const CHANGES_SHOWN = 5;
 const MACHINES_SHOWN = { usual: 10, verbose: 100 };
 const COLOURS = { up: String, degraded: pc.yellow, down: pc.red, empty: pc.red, absent: pc.yellow, unknown: pc.yellow };
 
-/** By what watches an endpoint: what the reader can conclude from its being listed. */
+/** For each thing that can monitor an endpoint, a note on how far the reader can trust a listed endpoint to work. */
 const WATCHERS = {
   nothing:
     "If nothing checks an endpoint, Patina returns it even when its address is wrong or its service has crashed.",
@@ -74,7 +78,7 @@ function endpointsText(facts: Explained, shownMax: number): string {
   return table + meanings.map((text) => `${text}\n`).join("");
 }
 
-/** Machines with a fault come before those that were stopped on purpose. */
+/** Lists the machines that get no traffic. Those with a fault come before those that were stopped on purpose. */
 function excludedText({ regions }: Explained, shownMax: number): string {
   const rows = regions
     .flatMap(({ region, says }) => (says?.not_passing_machines ?? []).map((it) => ({ region, ...it })))
@@ -85,7 +89,10 @@ function excludedText({ regions }: Explained, shownMax: number): string {
   return tableOfSome(["region", "machine", "address", "reason"], rows, total);
 }
 
-/** An app in one region with equal weights has no split worth showing, unless the caller has asked about it. */
+/**
+ * Shows the traffic split. It is omitted for an app in one region with equal weights, unless the user passed `--near`,
+ * `--tag` or `--verbose`.
+ */
 function splitText(facts: Explained, { near, tag, verbose }: Layout): string {
   const { regions = [], machines = [] } = facts.shares ?? {};
   const isWeighted = machines.some(({ weight }) => weight !== 1);

@@ -1,4 +1,8 @@
-/** Finds the change that last disrupted an app in one region, and the way to revert it. */
+/**
+ * Searches an app's history for the last disruption in one region, which is a run of changes that removed endpoints or
+ * changed their addresses. `patina apps explain` shows it as a possible cause of an outage. This file also builds the
+ * `patina region undo` command that previews reverting those changes. History entries are ordered newest first.
+ */
 import { printable } from "@patina/base";
 import {
   countEffect,
@@ -23,14 +27,17 @@ export interface NextStep {
 /** Changes that took endpoints away, or gave them new addresses. */
 export interface Disruption {
   readonly text: string;
-  /** It is worth mentioning even if the app still has endpoints. */
+  /** Whether the disruption is recent and unusual enough to mention even if the app still has endpoints. */
   readonly isSuspect: boolean;
   readonly undo: NextStep;
 }
 
-/** An older change is unlikely to be the reason for the question, and the region may soon forget the times of its deletions. */
+/**
+ * A change older than this is unlikely to have caused the current problem, and the region may soon forget when its rows
+ * were deleted.
+ */
 const RECENT_MS = 3_600_000;
-/** By default, a checkpoint is taken every ten seconds. */
+/** A change is normally in a checkpoint after this time, since by default one is taken every ten seconds. */
 const CHECKPOINTED_WITHIN_MS = 15_000;
 
 export function disruptionIn(
@@ -38,7 +45,7 @@ export function disruptionIn(
   { region, says }: Explained["regions"][number],
   nowMs: number,
 ): Disruption | undefined {
-  // Agents of 0.4.0 do not send their rule.
+  // Agents of 0.4.0 do not report which state counts as started, so the default is assumed.
   const started =
     says?.started_state === undefined ? startedStateOf(defaultEndpointRules) : (says.started_state ?? undefined);
   const changes = facts.history.changes.filter((it) => it.region === region);
@@ -79,7 +86,7 @@ export function disruptionIn(
   };
 }
 
-/** The flags that select the rows to undo, and a sentence on what they cover. */
+/** Returns the flags that select the rows to undo, and a sentence that explains what they cover. */
 function selectionOf(
   run: readonly HistoryChange[],
   changes: readonly HistoryChange[],
@@ -100,7 +107,10 @@ function selectionOf(
   return [until + where, "To include other apps that changed at the same time, leave out --where."];
 }
 
-/** A rolling deploy adds machines to the region before it removes the old ones, and a move adds the same machine to another region. */
+/**
+ * Whether the removed machines were replaced at about the same time. A rolling deploy adds new machines to the region
+ * before it removes the old ones, and a move adds the same machine to another region.
+ */
 function isReplaced(
   { history }: Pick<Explained, "history">,
   run: readonly HistoryChange[],
@@ -123,13 +133,16 @@ function isRevert(change: HistoryChange, changes: readonly HistoryChange[]): boo
   return earliest?.from?.address === change.to?.address;
 }
 
-/** Empty if the region's tables name their apps in different columns. */
+/** Returns a `--where` flag that selects the app's rows, or "" if the region's tables use different app columns. */
 function whereFlag(app: string, column: string | undefined): string {
   if (column === undefined) return "";
   return ` --where ${sqlWord(`${column === "app" ? column : `[${column}]`} = '${app.replaceAll("'", "''")}'`)}`;
 }
 
-/** The ids of a registrar's or scheduler's rows begin with `WORKER/NAME/`, and those of pods with `k8s/CLUSTER/`. */
+/**
+ * If a registrar or scheduler manages the changed row, returns advice on reverting the change at its source. The ids of
+ * such rows begin with `WORKER/NAME/`, or with `k8s/CLUSTER/` for pods.
+ */
 function managerAdvice({ id, from }: HistoryChange): string | undefined {
   const worker = from?.worker ?? "";
   if (worker === "")

@@ -1,4 +1,8 @@
-/** `patina apps explain APP`: says whether an app has endpoints, why not, what has changed, and what to run next. */
+/**
+ * Implements `patina apps explain APP`, which shows whether an app has endpoints, why not, what has changed, and what
+ * to run next. This file only connects the steps: `explain-facts.ts` gathers the facts, `explain-advice.ts` draws
+ * conclusions, and `explain-text.ts` renders them.
+ */
 import { EXIT } from "@patina/base";
 import { systemNow } from "@patina/system";
 import type { Command, CommandOptions } from "commander";

@@ -1,4 +1,7 @@
-/** Finds the region that has a worker of a name. */
+/**
+ * Finds a worker by name, so that commands such as `patina workers drain NAME` work without `--region`. Worker names
+ * are unique only within a region, so all regions are queried in parallel.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
@@ -7,17 +10,20 @@ import { note } from "../output.js";
 import { orderingAgent, type OwnAgent } from "./draining.js";
 
 interface Flags {
-  /** Default: all regions. */
+  /** The region to search. By default, all regions are searched. */
   readonly region?: string;
 }
 
-/** For `catch`, where an unknown worker or an already evicted node is an expected answer. */
+/** A `catch` handler for requests in which an unknown worker or an already evicted node is expected. */
 export function ignoreUnknownMember(thrown: unknown): undefined {
   if (!(thrown instanceof AppError) || thrown.code !== "member-unknown") throw thrown;
   return undefined;
 }
 
-/** Throws `member-unknown`, and `bad-request` for a name that several regions have. */
+/**
+ * Returns the worker's state, its region and a client for that region. Throws `bad-request` if several regions have the
+ * name. If none has it, throws `member-unknown`, or `region-unreachable` if a region could not be searched.
+ */
 export async function findWorker(fleet: Fleet, worker: string, options: Flags, prefersOwnAgent?: boolean) {
   const path = { name: worker };
   const ask = async (client: PatinaClient) =>
@@ -40,6 +46,7 @@ export async function findWorker(fleet: Fleet, worker: string, options: Flags, p
   );
 }
 
+/** Sends a request to one agent of each selected region. Unreachable regions are reported on stderr and skipped. */
 export async function askRegions<T>(
   fleet: Fleet,
   { region: only }: Flags,

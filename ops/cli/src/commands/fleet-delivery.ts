@@ -1,4 +1,8 @@
-/** Hands host files over: as files for the operator to copy, or with `--ssh` directly to `patina join` on each host. */
+/**
+ * Delivers join bundles for commands such as `patina fleet add` and `patina fleet renew`. A join bundle holds one
+ * host's configuration and private keys. By default, bundles are saved as files for the operator to copy. With `--ssh`,
+ * each bundle is piped directly to `patina join` on its host.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
@@ -19,7 +23,7 @@ export interface FilesFlags extends SshFlags {
   readonly out: string;
 }
 
-/** A line of `sh` that runs as root on a host. It must not contain a single quote. */
+/** A shell command that runs as root on a host. The script is wrapped in single quotes, so it must not contain any. */
 interface Step {
   readonly what: string;
   readonly script: string;
@@ -29,7 +33,7 @@ interface Step {
 interface Delivery {
   readonly machine: Machine;
   readonly file: MachineFile;
-  /** Where the file is written, unless it is delivered. */
+  /** Where the bundle is saved if it is not delivered over SSH. */
   readonly path: string;
   /** Runs on the host before it joins. */
   readonly preparation?: Step | undefined;
@@ -40,7 +44,10 @@ const SSH_FAILED = 255;
 const COMMAND_MISSING = 127;
 const SSH_OPTIONS = ["-T", "-o", "ConnectTimeout=20", "-o", "ServerAliveInterval=20"];
 const DEBIAN_MAGIC = "!<arch>\ndebian-binary";
-/** apt reads the package as an unprivileged user. A host that has just booted may still be installing its updates. */
+/**
+ * Installs the Debian package from standard input. The file must be world-readable, because apt reads it as an
+ * unprivileged user. apt waits for its lock, because a host that has just booted may still be installing updates.
+ */
 const INSTALL = [
   "deb=$(mktemp --suffix=.deb)",
   'trap "rm -f $deb" EXIT',
@@ -49,7 +56,7 @@ const INSTALL = [
   'DEBIAN_FRONTEND=noninteractive apt-get install -qq -o DPkg::Lock::Timeout=120 "$deb"',
 ].join(" && ");
 
-/** Throws `bad-request` unless the file is a Debian package. */
+/** Returns the step that installs the package at `path`. Throws `bad-request` unless the file is a Debian package. */
 export function installationOf(path: string): Step {
   const hint = "Name Patina's .deb file. On hosts without apt, install Patina yourself, and leave out --install.";
   let input: Buffer;
@@ -78,6 +85,7 @@ export async function deliveriesFor(
   return deliveries;
 }
 
+/** Creates a join bundle for each host, and either saves it or delivers it over SSH. */
 export async function handOver(
   fleet: FleetDir,
   machines: readonly Machine[],
@@ -104,8 +112,9 @@ function writeHostFile({ machine, file, path }: Delivery): void {
 }
 
 /**
- * Joins one host at a time, because a join may restart the agent. It skips unreachable hosts, but stops at any other failure, since the
- * same change could break every host. It then writes the files of the hosts that are left, and throws.
+ * Runs `patina join` on one host at a time, because joining may restart the agent. Unreachable hosts are skipped. Any
+ * other failure stops the rollout, because the same change could break every host. After any failure, the function
+ * saves the undelivered bundles as files, and throws.
  */
 export async function deliver(deliveries: readonly Delivery[], { sshUser = "root" }: SshFlags): Promise<void> {
   const left = new Set(deliveries);
@@ -132,7 +141,10 @@ export async function deliver(deliveries: readonly Delivery[], { sshUser = "root
   });
 }
 
-/** Returns the failure. The host's output goes to standard error, because scripts read the list of files from standard output. */
+/**
+ * Runs a step over SSH, and returns an error if it fails. The host's output goes to standard error, because scripts
+ * read the list of bundles from standard output.
+ */
 async function runOn(
   { address }: Machine,
   user: string,

@@ -1,4 +1,8 @@
-/** `patina fleet init` and `patina region add`: create the authorities of a fleet and of its regions. */
+/**
+ * Implements `patina fleet init` and `patina region add`, which create or update the fleet directory on the operator's
+ * workstation. They validate the settings, create a CA for the global tier and for each region, and save the checkpoint
+ * key. No host is contacted: hosts receive the settings later, in their join bundles.
+ */
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { AppError } from "@patina/base";
@@ -24,7 +28,10 @@ export interface InitFlags extends KeyFlags {
 
 const PORT_MAX = 65_535;
 
-/** Throws `fleet-unknown` instead of creating a second fleet in a wrong directory. */
+/**
+ * Adds regions to an existing fleet. Throws `fleet-unknown` if the directory has none, so that a wrong `--dir` does not
+ * create a second fleet.
+ */
 export async function addRegions(flags: InitFlags): Promise<void> {
   new FleetDir(flags.dir).read();
   await init(flags);
@@ -34,7 +41,7 @@ export async function init(flags: InitFlags): Promise<void> {
   const { region: regions = [], dir, checkpoints, retention, location, standalone, dns, register, env } = flags;
   if (typeof dns === "string") checkDns(dns);
   if (typeof register === "string") await checkRegister(register);
-  if (checkpoints !== undefined) openObjectStore(checkpoints); // Checks the URL, and makes no request.
+  if (checkpoints !== undefined) openObjectStore(checkpoints); // This only validates the URL.
   const wrong = regions.find((region) => !CLUSTER_NAME.test(region) || region === GLOBAL_CLUSTER);
   if (wrong !== undefined) {
     throw new AppError("bad-request", `${wrong} cannot be a region's name: use lower-case letters, digits and dashes`);
@@ -44,11 +51,11 @@ export async function init(flags: InitFlags): Promise<void> {
   const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
   const before = fleet.isNew ? undefined : fleet.read();
   const settings = { checkpoints, retention, locations, standalone, dns, register };
-  fleet.planWith(regions, settings); // Refuses before anything is written.
+  fleet.planWith(regions, settings); // Rejects invalid settings before anything is written.
   if (before !== undefined) checkSecondRegion(before, regions);
   const variables = env === false ? {} : env && { ...fleet.variables(), ...Object.fromEntries(env.map(variableOf)) };
   const key = await keyOf(fleet, before, flags);
-  // The key comes first, so that no interruption leaves a fleet that looks as if it had none.
+  // The key is saved first. Otherwise an interruption could leave a fleet that appears to use no key.
   if (key !== undefined) fleet.keys.prepare(key.store, key.ring);
   if (variables !== undefined) fleet.writeVariables(variables);
   const { machines, standalone: isStandalone } = await fleet.init(regions, settings);
@@ -73,7 +80,11 @@ export async function init(flags: InitFlags): Promise<void> {
   note(pc.dim(`  export PATINA_IDENTITY=${resolve(fleet.operator)}     # for --addr and contexts`));
 }
 
-/** Standalone workers deny the apps of other regions until a router has introduced itself, which a router that is only listed has not done. */
+/**
+ * Checks that a formerly standalone fleet is ready for a second region. Its workers report other regions' apps as
+ * absent until a router has contacted them. A router that is listed in the directory may not be running yet, so the
+ * operator is warned even then.
+ */
 function checkSecondRegion(
   { regions, existing_regions: existing, machines }: FleetPlan,
   added: readonly string[],
@@ -108,7 +119,7 @@ function checkDns(text: string): void {
     throw new AppError("bad-request", `--dns ${text}: the agents need that port themselves`, { hint });
 }
 
-/** No error quotes a value, which may be a secret. */
+/** Reads a variable named by `--env` from the environment. Errors never quote the value, which may be a secret. */
 function variableOf(name: string): [string, string] {
   const hint = "Export the variable, and give only its name, as in --env AWS_ACCESS_KEY_ID.";
   if (!variablesSchema.keyType.safeParse(name).success)
@@ -129,7 +140,10 @@ function noteOtherStore(former: string | undefined, next: string | undefined): v
   );
 }
 
-/** The key that the flags choose, unless that would lock the hosts out of their store. */
+/**
+ * Returns the checkpoint key that the flags select, if any. Throws `sealing-mismatch` if that key would lock existing
+ * hosts out of their store.
+ */
 async function keyOf(
   { keys }: FleetDir,
   before: ReturnType<FleetDir["read"]> | undefined,
@@ -137,13 +151,14 @@ async function keyOf(
 ): Promise<{ store: string; ring: KeyRing } | undefined> {
   const present = keys.present();
   const url = flags.checkpoints ?? before?.checkpoints;
-  // An interrupted run may have made the key already, and the operator may have a copy of it.
+  // Reuse a key that an interrupted run created, because the operator may already have backed it up.
   const made = present ?? (url === undefined ? undefined : keys.prepared(openObjectStore(url).url));
   const ring = await chosenKey(flags, made);
   if (ring === undefined) return undefined;
   if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
   const isInUse = before !== undefined && before.machines.length > 0 && isSameStore(before.checkpoints, url);
-  // Hosts may have got their key through local settings, which the directory does not know.
+  // If the directory has no key, `--checkpoint-key` is accepted, because hosts may already have that key in their local
+  // settings.
   const isKnown = present === undefined ? flags.checkpointKey !== undefined : present.names === ring.names;
   if (!isInUse || isKnown) return { store: openObjectStore(url).url, ring };
   throw new AppError(

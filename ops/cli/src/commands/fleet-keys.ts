@@ -1,4 +1,9 @@
-/** `patina fleet renew|rotate`: change the keys of many hosts, and write a file for each, which `patina join` installs. */
+/**
+ * Implements `patina fleet renew` and `patina fleet rotate`. Both create a new join bundle (configuration and keys) for
+ * each affected host, which `patina join` installs. `renew` reissues the hosts' certificates. `rotate` replaces a
+ * cluster's CA and gossip key in three rounds, one per run, so that all hosts trust the new keys before any host uses
+ * them.
+ */
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
 import { beginRound, FleetDir, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "@patina/provisioning";
@@ -41,6 +46,7 @@ async function renew(flags: FilesFlags & { readonly region?: string }): Promise<
   const fleet = new FleetDir(dir);
   const { regions, machines } = fleet.read(cluster);
   const clusters = cluster === undefined ? [GLOBAL_CLUSTER, ...regions] : [cluster];
+  // Between the first two rounds of a rotation, some hosts may still reject a certificate from the new CA.
   for (const each of clusters) if (nextRound(fleet, each) !== "use") await fleet.renewOperator(each);
   const renewed = machines.filter((each) => clusters.includes(each.cluster));
   await handOver(fleet, renewed, flags, { isRenewed: true });
@@ -53,7 +59,8 @@ async function rotate(
   const { dir, force } = flags;
   const fleet = new FleetDir(dir);
   const { machines } = fleet.read(cluster);
-  fleet.storeKey(); // No round may begin if its host files cannot be written.
+  // These two calls throw if the join bundles could not be built, in which case the round must not begin.
+  fleet.storeKey();
   fleet.variables();
   const round = nextRound(fleet, cluster);
   const behind = force === true ? [] : await machinesBehind(fleet, cluster, round);

@@ -1,4 +1,8 @@
-/** Takes a host off the operator's list, and shuts it out. `patina fleet remove` does only that, and `workers remove --revoke` also the rest. */
+/**
+ * Removes a host from the operator's fleet directory, and revokes its certificate. That is all that `patina fleet
+ * remove` does. `patina workers remove --revoke` uses the same code, and also evicts the host from its cluster and
+ * deletes its rows.
+ */
 import { AppError, messageOf } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
 import { apiOf, FleetDir, type Machine, signersAuthorityIn } from "@patina/provisioning";
@@ -24,7 +28,10 @@ export async function removeMachine(
   );
 }
 
-/** `revoked`: the caller has done that. */
+/**
+ * Removes the host's entry. `how` says whether to revoke its certificate or keep it valid, or that the caller has
+ * already revoked it.
+ */
 export async function unlist(
   fleet: FleetDir,
   machine: Machine,
@@ -47,7 +54,10 @@ export async function unlist(
     );
 }
 
-/** A region that is lost has no agent to tell, and its hosts still have to leave the list. */
+/**
+ * Revokes the host's certificate. A failure is only reported, because the hosts of a lost region must be removable even
+ * though no agent is left to record the revocation.
+ */
 async function revoke(dir: FleetDir, machine: Machine, node: string): Promise<void> {
   const { cluster, name } = machine;
   const listed = dir.agents();

@@ -1,4 +1,12 @@
-/** `patina fleet move-store`, and the options by which it and `fleet init` choose the store's key. */
+/**
+ * Implements `patina fleet move-store`, which moves a running fleet to another checkpoint store. It copies the
+ * checkpoints, updates the fleet directory, switches the agents, and creates new join bundles. An interrupted move
+ * continues when the command is run again. This file also defines the options with which this command and `fleet init`
+ * select the store's key.
+ *
+ * A key ring's `names` field does not change when its keys are rotated, so it is used to tell whether two rings are
+ * versions of the same key file.
+ */
 import { AppError, EXIT } from "@patina/base";
 import { type Copied, type KeyRing, newKeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER, isSameStore, useCaller } from "@patina/operator";
@@ -13,9 +21,9 @@ import { counted, note } from "../output.js";
 import { withHostFiles } from "./dir-option.js";
 import { type FilesFlags, handOver } from "./fleet-delivery.js";
 
-/** Records between two lines of progress. */
+/** A progress line is printed each time this many records have been copied. */
 const PROGRESS_EVERY = 1000;
-/** Further damaged objects are only counted. */
+/** The maximum number of damaged objects to name. The rest are only counted. */
 const NAMED_MAX = 5;
 
 export interface KeyFlags {
@@ -33,7 +41,10 @@ export function withKeyOptions(command: Command): Command {
     .option("--checkpoint-key <file>", "use this key file of `patina checkpoint keygen`");
 }
 
-/** Undefined if the flags choose none. `made` is a key from an earlier run, which serves again if it has the wanted mode. */
+/**
+ * Returns the key that the flags select, if any. `existing` is a key from an earlier run, which is reused if it has the
+ * requested mode.
+ */
 export async function chosenKey(
   { encrypt, sign, checkpointKey }: KeyFlags,
   made: KeyRing | undefined,
@@ -73,9 +84,10 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
   }
   const fleet = dir.agents();
   const store = openObjectStore(url).url;
-  // Before the directory knew keys, operators kept the file elsewhere.
+  // Fleets that an earlier release set up keep their key file outside the fleet directory.
   const byHand = process.env["PATINA_CHECKPOINT_KEY_FILE"];
   const present = dir.keys.present() ?? (byHand === undefined ? undefined : await readKeyRing(byHand));
+  // The directory already names the new store if an earlier run got past the copying.
   const isThere = openObjectStore(former).url === store;
   if (!isThere && isSameStore(former, url)) {
     throw new AppError("store-differs", `${store} is the fleet's present store with other parameters`, {
@@ -114,7 +126,10 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
   await handOver(dir, dir.read().machines, flags);
 }
 
-/** Without flags, the key that an earlier run has prepared, or else the present one. */
+/**
+ * Chooses the key for the new store, and saves it. Without a key option, this is the key that an earlier run prepared,
+ * or else the fleet's current key.
+ */
 async function keyFor(
   { keys }: FleetDir,
   store: string,
@@ -128,7 +143,7 @@ async function keyFor(
       hint: "Objects are never overwritten, so another key needs an empty bucket or prefix. Without a key's option, the command goes on.",
     });
   }
-  // The present file may have had a rotation since it was copied.
+  // Prefer the current key file, which may have been rotated since an earlier run copied it.
   const newest =
     ring !== undefined && flags.checkpointKey === undefined && ring.names === present?.names ? present : ring;
   if (newest !== undefined && !isThere) keys.prepare(store, newest);

@@ -1,4 +1,9 @@
-/** `patina fleet init|add|token|remove|list`: keeps the authorities of a fleet, and writes one file for each host. */
+/**
+ * Defines the `patina fleet` command group, and implements `add`, `token` and `list`. These commands work on the fleet
+ * directory on the operator's workstation, which holds the CAs and the list of hosts (`machines`). A host joins in one
+ * of two ways. Either `fleet add` creates a join bundle with its configuration and keys, or the host enrols itself by
+ * presenting a join token to a signer, which is a worker that issues certificates.
+ */
 import { dirname, join } from "node:path";
 import { AppError } from "@patina/base";
 import { RETENTION_POLICIES } from "@patina/checkpoint";
@@ -110,7 +115,7 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
   const plan = fleet.read(cluster);
   const preparation = flags.install === undefined ? undefined : installationOf(flags.install);
   const before = plan.machines.find((each) => each.cluster === cluster && each.name === name);
-  // A signer stays one: its host has the key, whatever this list says.
+  // A signer that is added again remains a signer, because its host still has the signing key.
   const { signer = before?.signer, days = before?.days } = flags;
   const kept = before?.address === address ? before : {};
   const { plan: next, machine } = withMachine(plan, { ...kept, cluster, name, address, signer, days });

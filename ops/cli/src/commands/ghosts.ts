@@ -1,9 +1,13 @@
-/** Tells the operator how to remove apps that only the index has. A region does not withdraw many at once on its own. */
+/**
+ * Tells the operator how to remove ghosts, which are apps that the global index still lists for a region that no longer
+ * has them. A region that loses many apps at once, for example in a restore, does not withdraw them until an operator
+ * confirms it. `patina verify` and the restore commands print these hints.
+ */
 import { AppError } from "@patina/base";
 import { agentsOf, checkIndex, findRouter, type Fleet, type IndexCheck, regionOfEntry } from "@patina/operator";
 import { counted, note } from "../output.js";
 
-/** A border removes this many apps without confirmation. */
+/** A region's publisher always withdraws up to this many apps without confirmation. */
 const NEVER_HELD_MAX = 10;
 
 export function ghostRemedies({ ghosts }: IndexCheck): string[] {
@@ -13,7 +17,7 @@ export function ghostRemedies({ ghosts }: IndexCheck): string[] {
   );
 }
 
-/** For a region that has just gone back to a checkpoint. */
+/** Prints a hint if a region that was just restored or rolled back has left many ghosts in the index. */
 export async function noteGhosts(fleet: Fleet, region: string): Promise<void> {
   try {
     const { ghosts } = await checkIndex(

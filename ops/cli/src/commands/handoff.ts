@@ -1,4 +1,9 @@
-/** `patina handoff` changes the owner of a row. With `--list` it shows disputed rows and rejected writes. */
+/**
+ * Implements `patina handoff`, which changes the owner of a row. The owner is the only worker whose agent may write the
+ * row. The owner can give the row away (`--to`), or another worker can take it from an owner that is gone (`--claim`).
+ * `--list` shows rows that two workers have claimed (`doubtful` in the API), and writes that were rejected because the
+ * row had changed owner (`fenced`).
+ */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf, printable } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
@@ -55,7 +60,7 @@ export function addHandoff(program: Command): void {
     });
   withCommon(handoff.command("list", { hidden: true }))
     .option("--region <region>", "of this region (default: every region)")
-    // Commander gives options that the parent command also has to the parent.
+    // Commander stores an option on the parent command if both define it, so the parent's options are included.
     .action(async (_none: unknown, command: Command) => list(command.optsWithGlobals()));
   recorded(withCommon(program.command("claim", { hidden: true })))
     .description("take a row over from a worker that is gone")
@@ -92,9 +97,12 @@ async function handOver(table: string, key: string[], options: HandoffFlags): Pr
   throw refused ?? new AppError("region-unreachable", `region ${region} has no agents`);
 }
 
-/** A row may go to a worker that is still to come, so a misspelt name is no error. */
+/**
+ * Warns if the new owner has no agent, which suggests a misspelt name. This is not an error, because a row may be given
+ * to a worker that has yet to join.
+ */
 async function warnIfAbsent(client: PatinaClient, worker: string): Promise<void> {
-  const known = await client.call(API.listWorkers).catch(() => undefined); // The caller may lack the right.
+  const known = await client.call(API.listWorkers).catch(() => undefined); // The user may lack the permission.
   if (known === undefined || known.workers.some((it) => it.worker === worker)) return;
   note(
     `${pc.yellow("warning")} no agent runs as worker ${printable(worker)}. If that is a mistake, take the row back with \`patina handoff --claim\``,

@@ -1,4 +1,8 @@
-/** `patina apps history` and `patina apps resolve --at`: how an app's machines have changed, and where they ran at a time. */
+/**
+ * Implements the two commands that read an app's recorded history. `patina apps history` lists the changes to the app's
+ * machines, and `patina apps resolve --at` shows where they were running at a past time. The history comes from the
+ * workers' journals, so both commands also report the periods and regions for which it is missing.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { EXIT } from "@patina/base";
 import { API } from "@patina/contract";
@@ -52,13 +56,17 @@ async function history(app: string, options: HistoryFlags): Promise<void> {
   if (found.missing.length > 0) process.exitCode = EXIT.unreachable;
 }
 
-/** Exits like `apps resolve`: 3 if the app was absent, 4 if that is unknown. */
+/**
+ * Prints the app's machines at a past time. As with a normal lookup, the exit status is 3 if the app was absent, and 4
+ * if the result is unknown.
+ */
 export async function resolvePast(app: string, at: string, options: CommonOptions): Promise<void> {
   const fleet = await fleetToRead(options);
   const ask = async (client: PatinaClient) => {
     const found = await client.call(API.getPastMachines, { path: { app }, query: { at: timeParameter(at) } });
     if (fleet.global.length > 0) return found;
-    // A worker's journal is complete only for the fleet that it knows, and a worker that is cut off may have missed a new region.
+    // Without routers, a worker's journal covers only the fleet that the worker knows. An isolated worker may not know
+    // of a new region, so a live lookup checks whether any region is missing.
     const { missing } = await client.call(API.getPlacement, { path: { app }, query: { everywhere: true } });
     return { ...found, complete: found.complete && missing.length === 0, missing: [...found.missing, ...missing] };
   };
@@ -74,7 +82,7 @@ export async function resolvePast(app: string, at: string, options: CommonOption
   if (rows.length === 0) process.exitCode = past.complete ? EXIT.absent : EXIT.unreachable;
 }
 
-/** `old → new`, or the one value if it has not changed. */
+/** Formats a field as `old → new`, or as a single value if it has not changed. */
 export function beforeAndAfter({ from, to }: HistoryChange, field: "worker" | "address"): string {
   return [...new Set([from?.[field], to?.[field]])].filter(Boolean).join(" → ");
 }

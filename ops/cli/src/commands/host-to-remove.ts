@@ -1,4 +1,8 @@
-/** Finds out what `patina workers remove` was given: a worker, a router, or a host that only the fleet's directory knows. */
+/**
+ * Resolves the argument of `patina workers remove` to a host, and collects what the removal needs to know about it. The
+ * argument is first looked up as a worker name. Failing that, it may identify a cluster member such as a router, by
+ * name, address or node id. Finally, it may be a host that exists only in the operator's fleet directory.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -13,18 +17,22 @@ export interface Host {
   readonly name: string;
   readonly cluster: string;
   readonly nodes: readonly { readonly node: string; readonly api: string | undefined }[];
-  /** Undefined for a host that only the fleet's directory knows. */
+  /** A client for an agent in the host's cluster. Undefined for a host that was found only in the fleet directory. */
   readonly client: PatinaClient | undefined;
   readonly isRunning: boolean;
-  /** Undefined unless the region has a worker of this name. */
+  /** The number of machines on the worker. Undefined if the host was not resolved as a worker. */
   readonly machines: number | undefined;
   readonly wasRemoved: boolean;
+  /** The host's entry in the fleet directory, if it has one. */
   readonly listed: Machine | undefined;
 }
 
 const PROBE_TIMEOUT_MS = 2000;
 
-/** Throws `member-unknown`, and `region-unreachable` if the host may run although no agent of its cluster answers. */
+/**
+ * Throws `member-unknown` if there is no such host, and `region-unreachable` if its cluster is unreachable from here
+ * but the host may be running.
+ */
 export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: string, flags: Flags): Promise<Host> {
   const machines = dir?.read().machines ?? [];
   const listedIn = (cluster: string | undefined): Machine[] =>
@@ -34,6 +42,7 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
     const worker = await workerOf(fleet, name, flags);
     return { ...worker, listed: listedIn(worker.cluster)[0] };
   } catch (thrown) {
+    // The name is not a known worker, so try the cluster's members and the fleet directory.
     const [listed, ...others] = listedIn(flags.region);
     const cluster = flags.region ?? (others.length === 0 ? listed?.cluster : undefined);
     const isUnknown = ["member-unknown", "region-unreachable", "region-unknown"].includes(asAppError(thrown).code);
@@ -55,7 +64,8 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
       workerName === undefined || flags.keepRows === true
         ? undefined
         : await workerOf(fleet, workerName, { region: cluster });
-    // A node that shares its name does not stand for the worker, whose rows may be another host's.
+    // If several nodes share the worker name, only this node is removed, because the worker's rows may belong to
+    // another host.
     return { ...(worker?.nodes.length === 1 ? worker : { ...known, ...found }), listed: own };
   }
 }
@@ -69,19 +79,23 @@ async function workerOf(fleet: Fleet, name: string, flags: Flags): Promise<Omit<
   return { name, cluster, nodes, client, isRunning, machines, wasRemoved: out === "removed" };
 }
 
-/** For routers, and for an address or a node id. */
+/** Looks up a cluster member. This is used for routers, and for hosts given by address or node id. */
 async function memberOf(
   fleet: Fleet,
   cluster: string,
   given: string,
 ): Promise<Pick<Host, "nodes" | "client" | "isRunning"> & { readonly worker: string | undefined }> {
   const { node, api, worker } = await findHost(fleet, cluster, given);
+  // Any agent of the cluster will do, but the host that is being removed is tried last.
   const others = agentsOfCluster(fleet, cluster).toSorted((a, b) => Number(a.api === api) - Number(b.api === api));
   const client = await findRouter({ ...fleet, global: others });
   return { nodes: [{ node, api }], client, isRunning: await isAlive(client, [{ node }]), worker };
 }
 
-/** For a cluster that does not answer. A revocation would still reach the other tier, and could not be taken back there. */
+/**
+ * Whether a cluster that does not respond may be running, and merely be unreachable from here. Removing its host would
+ * then be dangerous, because the revocation would still reach the other tier, and cannot be reverted.
+ */
 async function mayRunUnseen(fleet: Fleet, cluster: string): Promise<boolean> {
   const heard = await findRouter(fleet)
     .then(async (router) => router.call(API.listRegions))
@@ -89,7 +103,8 @@ async function mayRunUnseen(fleet: Fleet, cluster: string): Promise<boolean> {
   if (heard === undefined) return entranceOf(fleet) !== undefined;
   const region = heard.regions.find((it) => it.region === cluster);
   if (region?.grade !== "fresh") return false;
-  // If these answer, the region is in reach, and only the agents that the fleet's directory lists are down.
+  // If one of the published addresses responds, the region is reachable, and only the agents in the fleet directory are
+  // down.
   const asked = region.apis.map(async (api) =>
     new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS }).call(API.getLiveness),
   );

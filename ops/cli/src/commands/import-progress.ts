@@ -1,10 +1,13 @@
-/** Shows the progress of an import: a bar in a terminal, JSON lines for programs, or a line now and then for a log. */
+/**
+ * Shows the progress of `patina import`. With `-o json`, it prints JSON lines for scripts. Otherwise it draws a
+ * progress bar on a terminal, or prints an occasional line if the output goes to a log.
+ */
 import type { LoadState } from "@patina/importer";
 import { systemNow } from "@patina/system";
 import { SingleBar } from "cli-progress";
 import { note, type OutputFormat } from "../output.js";
 
-/** The shortest time between two lines, for programs and for logs. */
+/** The minimum intervals between progress lines, for JSON and for text output. */
 const JSON_EVERY_MS = 1000;
 const NOTE_EVERY_MS = 10_000;
 

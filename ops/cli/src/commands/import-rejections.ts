@@ -1,4 +1,7 @@
-/** Reports the rows that an import left out: to programs each one as it is found, to people the first ones at the end. */
+/**
+ * Reports the invalid rows that `patina import --rejects` skips. With `-o json`, each row is reported as soon as it is
+ * found. In text output, only the first few are shown, after the import has finished.
+ */
 import type { RejectedLine } from "@patina/api";
 import { counted, note, type OutputFormat, printJson } from "../output.js";
 
@@ -19,7 +22,7 @@ export class Rejections {
     else if (this.#shown.length < SHOWN_MAX) this.#shown.push(error);
   }
 
-  /** After the progress, which may use the same line of a terminal. */
+  /** Prints the summary. Call it after the progress bar has stopped, since the bar may use the same terminal line. */
   end(file: string): void {
     for (const { line, column, detail, hint } of this.#shown) {
       note(`line ${line}: ${detail}${column === undefined ? "" : ` (column ${column})`}. ${hint}`);

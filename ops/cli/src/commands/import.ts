@@ -1,4 +1,9 @@
-/** `patina import`: loads a file of any size into a table. An interrupted import can be continued with `--skip`. */
+/**
+ * Implements `patina import`, which streams a CSV, NDJSON or JSON file of any size into a table. Rows are committed in
+ * batches, so an interrupted import can be continued with `--skip`. With `--corrosion`, the command instead copies the
+ * tables of a Corrosion agent's database. Parsing and loading are in @patina/importer, and this file handles options,
+ * Ctrl-C and reporting.
+ */
 import { createReadStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
 import type { PatinaClient } from "@patina/api/client";
@@ -132,7 +137,7 @@ async function importFile(table: string, file: string, options: ImportFlags): Pr
   const rejections = new Rejections(options.output);
   let isStopped = false;
   const stopListening = onCtrlC(() => {
-    isStopped = true; // The current request is still completed. A second Ctrl-C ends the process at once.
+    isStopped = true; // The current request still completes. A second Ctrl-C exits immediately.
     input.destroy();
   });
   const progress = importProgress(options.output, bytes);
@@ -197,6 +202,7 @@ function connectorOf(fleet: Fleet, { region, global }: ImportFlags): () => Promi
     });
   }
   if (region === undefined) return () => findRouter(fleet);
+  // Throws if the region is unknown.
   agentsOf(fleet, region);
   return () => findRegionAgent(fleet, region);
 }
@@ -211,7 +217,10 @@ async function tableOf(client: PatinaClient, name: string): Promise<TableSchema>
   });
 }
 
-/** Undefined for a pipe, whose text has to tell. */
+/**
+ * Chooses the format from `--format` or the file's extension. Returns undefined for a pipe, whose format is detected
+ * from its content.
+ */
 function formatOf(file: string, format: ImportFormat | undefined): ImportFormat | undefined {
   if (format !== undefined || file === "-" || file.startsWith("/dev/")) return format;
   if (/\.(csv|tsv|psv|tab|txt)$/i.test(file)) return "csv";
@@ -224,7 +233,7 @@ function formatOf(file: string, format: ImportFormat | undefined): ImportFormat 
 
 interface Opened {
   readonly input: Readable;
-  /** Undefined for standard input. */
+  /** The file's size. Undefined for standard input. */
   readonly bytes: number | undefined;
   readonly bytesRead: () => number;
 }

@@ -1,4 +1,8 @@
-/** The tokens that would end with a credential, and how another operator keeps them. */
+/**
+ * Handles the tokens that were issued with a credential that `patina revoke` is about to revoke. Revoking a certificate
+ * or token normally also revokes every token that it created. This file lists those tokens for the plan, and lets the
+ * operator keep some of them by becoming their issuer.
+ */
 import { X509Certificate } from "node:crypto";
 import { AppError, printable } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
@@ -12,11 +16,14 @@ export type Kept = NonNullable<Arguments<typeof API.revoke>["body"]["keep"]>;
 
 export interface KeepFlags {
   readonly keepIssued?: boolean;
-  /** Ids, with commas. */
+  /** The ids of the tokens to keep, separated by commas. */
   readonly keep?: string;
 }
 
-/** The valid tokens that a revocation of these credentials would end, and the join tokens whose extension it would. Changes nothing. */
+/**
+ * Returns the valid tokens that would be revoked together with these credentials, and the join tokens that would lose
+ * an extension of their lifetime. Changes nothing.
+ */
 export async function tokensEndingWith(fleet: Fleet, cluster: string, ids: readonly string[]): Promise<IssuedToken[]> {
   const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
   const { tokens, join_tokens: joins = [] } = await client.call(API.listTokens);
@@ -25,7 +32,10 @@ export async function tokensEndingWith(fleet: Fleet, cluster: string, ids: reado
   );
 }
 
-/** Throws `bad-request` for an id that is not among them, since a typing mistake would end that token. */
+/**
+ * Returns the tokens that the flags ask to keep. Throws `bad-request` for an id that is not in `issued`, because a typo
+ * would otherwise revoke the token that the operator meant to keep.
+ */
 export function chosenToKeep(issued: readonly IssuedToken[], { keepIssued, keep }: KeepFlags): IssuedToken[] {
   const ids = keep?.split(",").map((id) => id.trim()) ?? [];
   const unknown = ids.find((id) => !issued.some((it) => it.id === id));
@@ -35,7 +45,7 @@ export function chosenToKeep(issued: readonly IssuedToken[], { keepIssued, keep 
   });
 }
 
-/** One line for each token. */
+/** Returns one line of the plan for each token, which says whether it is kept. */
 export function issuedLines(issued: readonly IssuedToken[], kept: readonly IssuedToken[]): string[] {
   return issued.map((token) => {
     const { id, right, name } = token;
@@ -45,8 +55,9 @@ export function issuedLines(issued: readonly IssuedToken[], kept: readonly Issue
 }
 
 /**
- * Extends the join tokens again in the caller's name, and returns what the revocations of `ids` have to carry for the other tokens. Throws
- * `bad-request` if the caller is among those revoked.
+ * Makes the current operator the issuer of the kept tokens. Join tokens are extended again in the operator's name. For
+ * the other tokens, the function returns the `keep` list to send with the revocations of `ids`. Throws `bad-request` if
+ * the operator's own certificate is being revoked.
  */
 export async function takeOver(
   fleet: Fleet,
@@ -79,7 +90,7 @@ export async function takeOver(
   });
 }
 
-/** What the revocation of a token does. */
+/** Returns the plan that is shown before a token is revoked. */
 export async function tokenPlan(
   fleet: Fleet,
   cluster: string,

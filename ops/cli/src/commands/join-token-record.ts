@@ -1,4 +1,8 @@
-/** Tells a region of a new join token, so that it lists the token and warns of its end before any host has used it. */
+/**
+ * Reports a new join token to a region's signers, the workers at which hosts enrol. `patina fleet token` creates the
+ * token offline, so the region would otherwise learn of it only on first use. Once the token is recorded, the region
+ * can list it and warn before it expires.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import { useCaller } from "@patina/operator";
@@ -8,7 +12,7 @@ import { note } from "../output.js";
 
 const TIMEOUT_MS = 3000;
 
-/** The token is valid without this, so a failure is only noted. */
+/** A failure only prints a note, because the token is valid even if it is not recorded. */
 export async function announceJoinToken(dir: FleetDir, token: string, signers: readonly string[]): Promise<void> {
   const { id, expiresMs, networks, authorityKey } = await readJoinToken(token);
   const body = { id, expires_ms: expiresMs, networks, authority: nodeOfKey(authorityKey) };

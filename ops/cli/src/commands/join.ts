@@ -1,4 +1,9 @@
-/** `patina join FILE` and `patina join URL --token TOKEN`: makes this host a member: writes its files, checks them, and starts the agent. */
+/**
+ * Implements `patina join`, which makes the host that it runs on a member of a fleet. The host gets its configuration
+ * and keys either from a join bundle (`patina join FILE`), or by enrolling with a token at a signer, which is a worker
+ * that issues certificates (`patina join URL --token TOKEN`). The command installs and checks these files, and then
+ * starts the agent under systemd, or in the foreground if there is no systemd.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
@@ -109,7 +114,7 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
     ...useAgentsEnvironment(environment, hasSystemd() || !start),
   ];
   const startsUnits = start && hasSystemd() && etc === USUAL.etc && data === USUAL.data;
-  if (startsUnits) createUser(); // The check tries the store as that user.
+  if (startsUnits) createUser(); // The check below tests the store as the agent's user.
   if (joined.shares_host === true) {
     if (startsUnits) separateRouter(config, process.env);
     else
@@ -148,16 +153,23 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   await keepAgentRunning(config);
 }
 
-/** The unit's start ends after half a minute, and a name may take a whole one. */
+/**
+ * Describes whether the started agent is ready. It may not be: systemd considers it started after half a minute, but
+ * waiting for its worker name can take a full minute.
+ */
 async function standingOf(socket: string): Promise<string> {
   const client = new PatinaClient(`unix:${socket}`, { timeoutMs: READINESS_WITHIN_MS });
-  const readiness = await client.call(API.getReadiness).catch(() => undefined); // Its socket may be elsewhere.
+  // The agent may be configured with another socket.
+  const readiness = await client.call(API.getReadiness).catch(() => undefined);
   if (readiness?.ready === true) return "runs, and is ready.";
   const why = readiness === undefined ? "" : `, and is not ready yet: ${readiness.reasons?.join("; ")}`;
   return `runs${why}. /readyz says when it is ready.`;
 }
 
-/** Undefined if the file was refused, which is reported like a failed check. */
+/**
+ * Installs a join bundle. If the bundle conflicts with a running agent, reports that like a failed check, and returns
+ * undefined.
+ */
 async function installFromFile([file = "", ...more]: readonly string[], flags: JoinFlags): Promise<Joined | undefined> {
   if (more.length > 0 || (flags.token ?? flags.tokenFile ?? flags.name ?? flags.address) !== undefined) {
     throw new AppError("bad-request", "a host file comes alone, without a token, a name or an address", {
@@ -198,8 +210,9 @@ async function tokenOf({ token, tokenFile }: JoinFlags): Promise<string> {
 }
 
 /**
- * The check must see what the agent will see, such as the keys for S3. An agent that this command runs itself has no unit, and gets what a
- * doubtful line means.
+ * Loads the agent's environment file into this process, so that the check sees the same variables as the agent, such as
+ * S3 credentials. If a systemd unit will run the agent, the file is read as systemd reads it. Otherwise, lines that
+ * systemd would misread get their intended meaning.
  */
 function useAgentsEnvironment(file: string, hasUnit: boolean): readonly Finding[] {
   const { variables, meant, findings } = readEnvironmentFile(bytesOf(file), file);
@@ -217,7 +230,10 @@ function bytesOf(file: string): Uint8Array {
   }
 }
 
-/** Throws `bad-request` for flags that the registrar's unit cannot run with. */
+/**
+ * Splits the value of `--register` into arguments. Throws `bad-request` if the registrar's unit could not run with
+ * them.
+ */
 export function registerWords(flags: string): string[] {
   if (/["'\\$`]/.test(flags)) {
     const hint = "Use paths without spaces, or write a unit of your own.";

@@ -1,4 +1,8 @@
-/** `patina members` lists the members of a cluster as one of its agents sees them; `members evict` is the former spelling of `workers remove --keep-rows`. */
+/**
+ * Implements `patina members`, which lists each cluster's members and their gossip states, as one of its agents sees
+ * them. An `unheard` member is known from the database, but has had no contact with that agent since the agent started.
+ * The hidden `members evict` is the old name of `workers remove --keep-rows`.
+ */
 import { AppError, messageOf, EXIT } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/operator";
@@ -104,5 +108,6 @@ function clustersOf(fleet: Fleet, { region, global }: { region?: string; global?
 }
 
 function stateText(state: string): string {
-  return state === "alive" ? pc.green(state) : state === "suspect" ? pc.yellow(state) : pc.red(state);
+  if (state === "alive") return pc.green(state);
+  return state === "suspect" ? pc.yellow(state) : pc.red(state);
 }

@@ -1,4 +1,8 @@
-/** `patina move` gives a machine to another worker, also in another region, and settles moves that were left open. */
+/**
+ * Implements `patina move`, which transfers a machine's row to another worker, in the same region or another one. It
+ * does not start or stop the machine itself. A move between regions takes several steps, so an interruption or a
+ * restore can leave it unfinished, or "open". `--settle` completes or cancels such moves.
+ */
 import { AppError, EXIT } from "@patina/base";
 import { GLOBAL_CLUSTER, moveMachine, settleMoves } from "@patina/operator";
 import { type Command, Option } from "commander";

@@ -1,9 +1,13 @@
-/** Moves that were settled, and those that are left, for people. */
+/**
+ * Formats the state of machine moves between regions, for `patina move --settle`, `patina verify` and the restore
+ * commands. It lists the moves that were settled (completed or cancelled), those that are still open, and the regions
+ * that could not be checked.
+ */
 import { printable } from "@patina/base";
 import type { MovesFound } from "@patina/operator";
 import { pc } from "../colours.js";
 
-/** Of each kind. JSON has all of them. */
+/** The maximum number of lines in each of the three lists. JSON output is complete. */
 const SHOWN_MAX = 10;
 
 export function movesText({ settled, open, unread }: MovesFound): string {

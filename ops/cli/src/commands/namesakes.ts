@@ -1,12 +1,16 @@
-/** Tells apart the hosts of one worker's name in messages. Advice to remove such a name would delete the rows of its present host. */
+/**
+ * Tells apart hosts that have used the same worker name, such as a dead host and its replacement. Each host has its own
+ * node id. Commands such as `patina status` use this to label hosts and to suggest a safe removal command. Simply
+ * advising the operator to remove the worker name would also delete the replacement's rows.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
 import type { FleetAgent } from "@patina/operator";
 
 const TIMEOUT_MS = 3000;
-/** A host in these states runs, or will in a moment. */
+/** A host in one of these states is running, or is about to be. */
 const PRESENT: readonly string[] = ["up", "waiting", "catching-up", "restarting"];
-/** A host in these states is no longer expected. */
+/** A host in one of these states is not expected to return. */
 const ENDED: readonly string[] = ["gone", "removed"];
 
 type Worker = Pick<Answer<typeof API.getWorker>, "worker" | "agent" | "hosts">;
@@ -17,7 +21,7 @@ interface Named {
   readonly api: string | null;
 }
 
-/** For `workers list`. Empty unless several hosts of the name are expected. */
+/** Lists a worker's hosts for `workers list`. Returns "" unless the name has several hosts that are not gone. */
 export function hostsText({ hosts = [] }: Worker): string {
   const expected = hosts.filter(({ state }) => !ENDED.includes(state));
   return expected.length < 2 ? "" : expected.map(({ node, state }) => `${node.slice(0, 8)} ${state}`).join(", ");
@@ -32,7 +36,7 @@ export class Namesakes {
     this.#workers = new Map(workers.map((it) => [it.worker, it]));
   }
 
-  /** As the first agent that answers knows them. A router knows none. */
+  /** Loads the index from the first agent that responds. It is empty if none responds, or if the agent is a router. */
   static async at(agents: readonly Pick<FleetAgent, "api">[]): Promise<Namesakes> {
     for (const { api } of agents) {
       const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
@@ -46,12 +50,15 @@ export class Namesakes {
     return new Namesakes();
   }
 
-  /** The nodes that have announced this API, and if `worker` is given, under that name. */
+  /** Returns the nodes that have advertised this API URL, optionally only those with the given worker name. */
   nodesAt(api: string, worker?: string): string[] {
     return this.#named.flatMap((it) => (it.api === api && (worker ?? it.worker) === it.worker ? it.node : []));
   }
 
-  /** A file of agents goes on listing a worker that an operator has removed. Its silence is no fault. */
+  /**
+   * Whether an operator has removed every host at this URL. A fleet file may still list such a host, which must not be
+   * reported as unreachable.
+   */
   isRemoved(api: string): boolean {
     const named = this.#named.filter((it) => it.api === api);
     const stateOf = ({ worker, node }: Named): string | undefined =>
@@ -59,25 +66,28 @@ export class Namesakes {
     return named.length > 0 && named.every((it) => stateOf(it) === "removed");
   }
 
-  /** `name`, with the node and the address if another host has or had its worker's name. */
+  /** Returns `name`, followed by the node id and address if another host has used the same worker name. */
   label(name: string, node: string | undefined): string {
     const own = this.#named.find((it) => it.node === node);
     const isShared = this.#named.some((it) => it.worker === own?.worker && it !== own);
     return own !== undefined && isShared ? `${name} (${placeOf(own)})` : name;
   }
 
-  /** Describes another host that runs with this node's name. Undefined without one. */
+  /** Describes another running host that has this node's worker name. Returns undefined if there is none. */
   successorOf(node: string): string | undefined {
     const { worker = "" } = this.#named.find((it) => it.node === node) ?? {};
     const { agent, hosts } = this.#workers.get(worker) ?? {};
     const others = this.#named.filter((it) => it.worker === worker && it.node !== node);
-    // An agent of 0.3.0 does not say which host runs.
+    // An agent of 0.3.0 does not report which of the hosts is running.
     if (hosts === undefined) return others.length > 0 && agent === "running" ? "another host" : undefined;
     const present = others.find((it) => hosts.some((host) => host.node === it.node && PRESENT.includes(host.state)));
     return present && placeOf(present);
   }
 
-  /** The command that removes this node of a region's worker, and leaves another host of its name alone, even one that is down. */
+  /**
+   * Returns the command that removes this node. It includes `--former` if another host has the same worker name, so
+   * that the other host is spared even if it is down.
+   */
   removal(node: string, region: string): string | undefined {
     const worker = this.#named.find((it) => it.node === node)?.worker;
     const { hosts = [] } = this.#workers.get(worker ?? "") ?? {};

@@ -1,4 +1,8 @@
-/** Options that several commands share. */
+/**
+ * Defines the options that most commands share, and decides which fleet a command works on. A fleet that the user has
+ * specified comes first (see `namedFleet`), followed by the fleet directory that `patina fleet init` created. Read-only
+ * commands finally fall back to the local sockets of this host's agents.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Fleet, GLOBAL_CLUSTER, hasLocalFleet, noteEntrance, useCaller } from "@patina/operator";
@@ -27,14 +31,17 @@ export function withCommon(command: Command): Command {
     .addOption(outputOption());
 }
 
-/** The fleet that a command works on: the named one, or else that of the fleet's directory. Throws `fleet-unknown` without either. */
+/**
+ * Returns the fleet that the user has specified, or else the one in the fleet directory. Throws `fleet-unknown` if
+ * there is neither.
+ */
 export async function fleetOf(options: CommonOptions): Promise<Fleet> {
   const found = await operatorsFleet(options);
   if (found === undefined) throw (await import("../contexts/host-fleet.js")).notThroughSockets();
   return found;
 }
 
-/** Like `fleetOf`, for a command that changes nothing. Its last choice is to read through the sockets of this host's agents. */
+/** Like `fleetOf`, but falls back to the sockets of this host's agents. Use it only for read-only commands. */
 export async function fleetToRead(options: CommonOptions): Promise<Fleet> {
   const found = await operatorsFleet(options);
   return found ?? (await import("../contexts/host-fleet.js")).fleetOfHost();
@@ -44,7 +51,8 @@ async function operatorsFleet(
   options: CommonOptions & { readonly global?: boolean; readonly region?: string },
 ): Promise<Fleet | undefined> {
   const found = (await namedFleet(options)) ?? (await fleetOfDirectory(options));
-  // Some commands would only print an empty table, and others work on the store while all routers are lost.
+  // Without this note, some commands would just print an empty table. It is not an error, because other commands must
+  // work on the store after all routers are lost.
   if (found?.global.length === 0 && (options.global === true || options.region === GLOBAL_CLUSTER))
     note(
       "--global refers to the routers, and none is known. `patina fleet add NAME --address HOST --global` adds one.",
@@ -55,15 +63,21 @@ async function operatorsFleet(
 async function fleetOfDirectory(options: CommonOptions & { readonly dir?: string }): Promise<Fleet | undefined> {
   const dir = options.dir ?? process.env["PATINA_FLEET_DIR"] ?? "patina-fleet";
   if (!existsSync(join(dir, "fleet.json"))) return undefined;
-  const { FleetDir } = await import("@patina/provisioning"); // Large, and most commands do without it.
+  // This large package is loaded on demand, because most commands do not need it.
+  const { FleetDir } = await import("@patina/provisioning");
   if (new FleetDir(dir).read().machines.some(({ signer }) => signer === true))
     note(`${dir} does not list hosts that have enrolled themselves. To include them, name any agent with --addr.`);
   return namedFleet({ ...options, fleet: dir });
 }
 
 /**
- * The fleet of `--fleet` or PATINA_FLEET, of `--addr` or PATINA_ADDR, of PATINA_CONTEXT, the one that `npm start` runs in this directory, or
- * that of the chosen context. Also lets the command's clients use the credentials in the environment.
+ * Returns the fleet from the first of these sources that is set, and loads the user's credentials from the environment:
+ *
+ * - `--fleet` or PATINA_FLEET
+ * - `--addr` or PATINA_ADDR
+ * - PATINA_CONTEXT
+ * - the local fleet that `npm start` runs in this directory
+ * - the context selected with `patina context`
  */
 export async function namedFleet({ fleet, addr }: CommonOptions): Promise<Fleet | undefined> {
   const named = fleet === undefined ? (addr ?? contextUrl(hasLocalFleet())) : undefined;
@@ -82,7 +96,7 @@ export function secondsIn(text: string): number {
   throw new InvalidArgumentError("It is a number of seconds.");
 }
 
-/** For a flag that may be repeated. */
+/** An option parser that collects the values of a repeatable flag. */
 export function collect(value: string, all: readonly string[] = []): string[] {
   return [...all, value];
 }

@@ -1,4 +1,7 @@
-/** `-o table|json`, which every command with a result has. Apart from the other options, because some commands know no fleet. */
+/**
+ * Defines `-o table|json`, which every command that prints a result accepts. It is separate from the shared options in
+ * `options.ts`, because some commands need it without working on a fleet.
+ */
 import { Option } from "commander";
 
 export function outputOption(): Option {

@@ -1,11 +1,14 @@
-/** Names a restore or a rollback that is decided, and that a cluster's agents have yet to follow. */
+/**
+ * Asks an agent whether its cluster has a pending restore. A restore or rollback is pending once it is recorded in the
+ * checkpoint store, until the cluster's agents have restarted from it. `patina status` and `patina events` report this.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import type { ClusterFacts } from "@patina/health";
 
 const ANSWER_WITHIN_MS = 2000;
 
-/** Undefined without one. Also if the store does not answer, which has a finding of its own. */
+/** Returns undefined if no restore is pending, or if the request fails. An unreachable store is reported separately. */
 export async function pendingRestoreAt(api: string): Promise<ClusterFacts["pendingRestore"]> {
   const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
   return (await client.call(API.getPendingRestore).catch(() => undefined))?.pending ?? undefined;

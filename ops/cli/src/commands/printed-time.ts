@@ -1,10 +1,14 @@
 /**
- * Rewrites a time as `date`, `systemctl`, HTTP or a cloud's console prints it into the form that `readTime` reads. Every word must
- * have a meaning here: `Date.parse` skips what it does not know, and so reads another time without a word.
+ * Lets users paste a time as `date`, `systemctl`, an HTTP header or a cloud console prints it. For example, `Tue Dec 22
+ * 14:32:00 CET 2026` becomes `2026-12-22 14:32:00 +01:00`, which `readTime` can parse. Every word must be recognised.
+ * `Date.parse` is not used because it ignores unknown words, and could silently select the wrong time for a restore.
  */
 import { AppError, TIME_FORMS } from "@patina/base";
 
-/** A name may be cut short after three letters. The further ones are Dutch, German or French, and begin like the English. */
+/**
+ * Any prefix of at least three letters matches. The Dutch, German and French names that begin like the English ones are
+ * included.
+ */
 const MONTHS = [
   "january januari janvier",
   "february februari",
@@ -21,7 +25,10 @@ const MONTHS = [
 ];
 const WEEKDAYS = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 
-/** By their hours ahead of UTC, the names that the time zone database has for one offset. Mail's standard gives CDT and PST to America. */
+/**
+ * The abbreviations that have a single offset in the time zone database, by hours ahead of UTC. CDT and PST have their
+ * American meanings, as in the email standard.
+ */
 const ZONES: readonly (readonly [hours: number, names: string])[] = [
   [-11, "sst"],
   [-10, "hst"],
@@ -52,13 +59,13 @@ const ZONES: readonly (readonly [hours: number, names: string])[] = [
 const ZONE_MINUTES = new Map(
   ZONES.flatMap(([hours, names]) => names.split(" ").map((it) => [it, hours * 60] as const)),
 );
-/** In America and China, and in India, Ireland and Israel. */
+/** CST is used in both America and China, and IST in India, Ireland and Israel. */
 const AMBIGUOUS_ZONES = new Set(["cst", "ist"]);
-/** A computer in one of these zones prints a name of the United States for its own time. */
+/** Hosts in these zones print a US abbreviation for their own local time, so the abbreviation is ambiguous there. */
 const AMBIGUOUS_AT_HOME: Readonly<Record<string, string>> = { "Asia/Manila": "pst", "America/Havana": "cdt" };
 
 const NUMERIC_DAY = /\b(\d{4})([-/])(\d\d?)\2(\d\d?)(?:t(?=\d)|\b)/;
-/** Such as `29-Dec-2026`, whose dashes are no offsets. */
+/** Matches dates such as `29-Dec-2026`, whose dashes must not be read as UTC offsets. */
 const JOINED_DAY = /\b([a-z\d]+)([-/.])([a-z]{3,}|(?<=[a-z].)\d\d?)\2(\d+)\b:?/;
 const CLOCK = /(?<![\d+-])(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?)(?!\d) *(?:([ap])\.?m\b\.?)?/;
 const OFFSET = /(?:\b(?:utc|gmt|ut) *)?([+-])(\d\d?)(?::?([0-5]\d))?(?![\d:])/g;
@@ -78,7 +85,10 @@ interface Parts {
   ambiguousZone?: string;
 }
 
-/** Undefined for a text that is no such time. Throws `bad-request` for one that has two meanings. */
+/**
+ * Returns undefined if the text is not a recognised time, and throws `bad-request` if it is ambiguous. `localZone` is
+ * this host's time zone.
+ */
 export function rewritePrintedTime(typed: string, homeZone: string): string | undefined {
   const parts: Parts = { zoneMinutes: new Set() };
   let clock: string | undefined;
@@ -109,7 +119,9 @@ export function rewritePrintedTime(typed: string, homeZone: string): string | un
   return `${day} ${clock ?? "00:00"}${zoneOf(typed, parts)}`.trim();
 }
 
-/** False for a word without a meaning, or whose place is taken. */
+/**
+ * Stores the word in the matching field of `parts`. Returns false if the word is unknown or the field was already set.
+ */
 function place(word: string, parts: Parts, homeZone: string): boolean {
   const set = <Key extends keyof Parts>(key: Key, value: Parts[Key]): boolean => {
     const isFree = parts[key] === undefined;
@@ -127,7 +139,7 @@ function place(word: string, parts: Parts, homeZone: string): boolean {
   return WEEKDAYS.some(isNamed) && set("weekday", WEEKDAYS.findIndex(isNamed));
 }
 
-/** Empty for a time without a day. Undefined for a part of one. */
+/** Returns the date, "" if the text has no date, or undefined if the date is incomplete. */
 function dayOf(typed: string, { year, month, day, weekday, relativeDay }: Parts): string | undefined {
   if ((year ?? month ?? day ?? weekday) === undefined) return relativeDay ?? "";
   if (year === undefined || month === undefined || relativeDay !== undefined) return undefined;

@@ -1,6 +1,7 @@
 /**
- * `patina quarantine list|retry|discard`: changes that an agent could not apply, and index rows that a router keeps out of its
- * map, with the reason. Each agent has its own quarantine, since agents may differ in their schema.
+ * Implements `patina quarantine list|retry|discard`. An agent quarantines replicated changes that it cannot apply, and
+ * a router also quarantines index rows that it cannot load into its in-memory map. Each agent has its own quarantine,
+ * because agents may have different schemas, so these commands contact every selected agent.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, EXIT } from "@patina/base";
@@ -22,7 +23,7 @@ type QuarantinedChange = Answer<typeof API.listQuarantine>["changes"][number];
 
 type QuarantinedRow = Answer<typeof API.listMapQuarantine>["rows"][number];
 
-/** Changes listed per agent. The first ones nearly always show the cause. */
+/** The maximum number of changes listed per agent. The first few nearly always show the cause. */
 const LISTED_MAX = 100;
 const RETRY_TIMEOUT_MS = 120_000;
 
@@ -149,7 +150,7 @@ function agentsIn(fleet: Fleet, { region, global }: QuarantineFlags): readonly F
   return region === undefined ? [...Object.values(fleet.regions).flat(), ...fleet.global] : agentsOf(fleet, region);
 }
 
-/** Routers also quarantine rows of their map. They are left out when one region is selected. */
+/** Returns the routers whose map quarantine is included, which is none if a single region is selected. */
 function routersIn(fleet: Fleet, { region }: QuarantineFlags): readonly FleetAgent[] {
   return region === undefined ? fleet.global : [];
 }

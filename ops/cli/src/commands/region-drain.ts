@@ -1,4 +1,8 @@
-/** `patina region drain|resume`: sends a region's traffic to the other regions, and back. */
+/**
+ * Implements `patina region drain` and `patina region resume`. A drain takes all of a region's machines out of the
+ * endpoint lists, so that traffic goes to other regions, and a resume reverts that. Unless `--force` is given, a drain
+ * is rejected if some app runs nowhere else, or if that cannot be checked.
+ */
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { findFleetAgent } from "@patina/operator";
@@ -12,7 +16,7 @@ import { inRegion, withRegion } from "./region-option.js";
 
 type DrainFlags = CommonOptions & WaitFlags & EffectFlags;
 
-/** A region may have a million apps. */
+/** Listing can be slow, because a region may have a million apps. */
 const LIST_TIMEOUT_MS = 60_000;
 
 export function addRegionDrain(region: Command): void {

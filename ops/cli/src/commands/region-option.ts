@@ -1,8 +1,12 @@
-/** `--region NAME` and `--global`: the one way to name a region, also for commands that earlier releases gave it as an argument. */
+/**
+ * Defines `--region NAME` and `--global`, with which a user selects a cluster. Some commands took the region as a
+ * positional argument in earlier releases. To keep existing scripts working, these helpers treat an extra argument as
+ * the value of `--region`.
+ */
 import { AppError } from "@patina/base";
 import { type Command, InvalidArgumentError, Option } from "commander";
 
-/** Not imported from @patina/operator, which every command would then load. */
+/** This repeats `GLOBAL_CLUSTER`, because importing it would make every command load @patina/operator. */
 const GLOBAL = "global";
 
 interface RegionFlags {
@@ -15,11 +19,11 @@ interface RegionUse {
   /** Adds `--global`. */
   readonly orGlobal?: boolean;
   readonly isOptional?: boolean;
-  /** The place among the arguments at which scripts may still give the region. Default: the first. */
+  /** The position at which the region is still accepted as an argument. The default is 0. */
   readonly formerPlace?: number;
 }
 
-/** For commands whose action reads only `region`. */
+/** Defines `--global` as a shorthand for `--region global`, so that an action only has to read `region`. */
 export function globalOption(): Option {
   return new Option("--global", "the global tier").implies({ region: GLOBAL });
 }
@@ -39,7 +43,10 @@ export function withRegion(command: Command, use: RegionUse = {}): Command {
   });
 }
 
-/** Like `withRegion`, for a command without arguments that takes several regions. With any of the options in `unless`, it needs none. */
+/**
+ * Like `withRegion`, for a command that takes several regions and no other arguments. The regions are optional if any
+ * of the options in `unless` is given.
+ */
 export function withRegions(command: Command, help: string, unless: readonly string[] = []): Command {
   return command
     .option("--region <region...>", help)
@@ -60,7 +67,10 @@ export function inRegion<Rest extends unknown[]>(
   };
 }
 
-/** Commander keeps the last of two values, so a command could change a region that its user did not mean. */
+/**
+ * Rejects a command line that selects two different clusters. Commander would silently keep the last `--region`, so the
+ * command could change a region that the user did not mean.
+ */
 export function refuseTwoRegions(command: Command): void {
   const option = command.options.find(({ long, variadic }) => long === "--region" && !variadic);
   if (option === undefined) return;

@@ -1,4 +1,8 @@
-/** `patina region add`: adds a region to the fleet's directory. The code for keys loads only when it runs. */
+/**
+ * Defines `patina region add`, which adds a region to the operator's fleet directory. The implementation is in
+ * `fleet-init.ts`. It is imported on demand, so that the other `region` commands do not load the code that generates
+ * keys.
+ */
 import type { Command } from "commander";
 import { withDir, withLocations } from "./dir-option.js";
 import type { InitFlags } from "./fleet-init.js";

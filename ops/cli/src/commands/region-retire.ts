@@ -1,6 +1,8 @@
 /**
- * `patina region retire`: ends a region in two runs. The first writes host files with which the routers stop trusting it, and the second
- * removes its apps from the index. `region forget` is the former name of the first run.
+ * Implements `patina region retire`, which removes a stopped region from the fleet in two runs. The first run takes the
+ * region out of the fleet directory, and creates join bundles that make the routers stop trusting it. Once the routers
+ * have installed them, the second run removes the region's apps from the global index. The hidden `region forget` is
+ * the old name of the first run.
  */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
@@ -20,9 +22,9 @@ import { inRegion, withRegion } from "./region-option.js";
 
 type ForgetFlags = FilesFlags & DestructiveFlags;
 
-/** A region may have a million rows in the index. */
+/** Retiring can be slow, because a region may have a million rows in the index. */
 const RETIRE_TIMEOUT_MS = 600_000;
-/** A router reads its new files within two seconds. */
+/** How long to wait for a router to stop trusting the region. It reloads its files within two seconds. */
 const DISTRUSTED_WITHIN_MS = 6000;
 const PROBE_TIMEOUT_MS = 2000;
 
@@ -49,7 +51,7 @@ async function retire(region: string, flags: CommonOptions & ForgetFlags): Promi
   const fleet = await fleetOf(flags);
   const dir = await directoryOf(fleet, flags.dir);
   if (dir?.read().regions.includes(region) !== true) return removeApps(fleet, region, flags, dir !== undefined);
-  // A router that was told by hand needs no files.
+  // If the operator has already removed the region's CA from the routers by hand, no join bundles are needed.
   if ((await findRouter(fleet).then(async (router) => isTrusted(router, region))) === false)
     return removeApps(fleet, region, flags, false);
   const isHeard = await (await import("@patina/restore")).answersRouters(fleet, region);
@@ -63,7 +65,7 @@ async function retire(region: string, flags: CommonOptions & ForgetFlags): Promi
   await forget(dir, region, [], flags);
 }
 
-/** Undefined if the router does not tell. */
+/** Whether the router still trusts the region's CA. Returns undefined if the router does not report that. */
 async function isTrusted(router: PatinaClient, region: string): Promise<boolean | undefined> {
   return (await router.call(API.listRegions)).regions.find((it) => it.region === region)?.trusted;
 }

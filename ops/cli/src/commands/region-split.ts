@@ -1,8 +1,11 @@
 /**
- * `patina region split`: takes workers and their machines to another region.
+ * Implements `patina region split`, which transfers workers and their machines to another region while the machines
+ * stay in the endpoint lists. The operator runs it twice:
  *
- *   with --worker   keeps the worker's machines listed while its agent is stopped, and writes its host file for the new region
- *   without         moves the machines of workers that have joined the new region, and ends such a worker in the old one
+ * - With `--worker`, it tells the old region to keep listing the worker's machines while its agent is stopped, and
+ *   creates the worker's join bundle for the new region.
+ * - Without `--worker`, it moves the machine rows of workers that have since joined the new region, and then revokes
+ *   and evicts those workers in the old region.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, must } from "@patina/base";
@@ -34,7 +37,7 @@ interface Split {
   readonly flags: SplitFlags;
 }
 
-/** Routers hear of a new region, and its members of a new worker, a few seconds after `patina join`. */
+/** After `patina join`, it takes a few seconds until routers know a new region and its members know a new worker. */
 const JOINED_WITHIN_MS = 30_000;
 const DELETED_AT_ONCE = 500;
 
@@ -108,7 +111,8 @@ async function moveAll(found: Split): Promise<void> {
   const machines = new Map<string, string[]>();
   for (const worker of workers) machines.set(worker, await idsOn(source, worker, flags));
   const { details = [] } = await source.call(API.listWorkers, { query: { details: true } });
-  // Scripts of earlier releases evict the worker themselves, and would fail if that were done.
+  // Only workers prepared with `--worker` are evicted. Scripts for earlier releases evict the worker themselves, and
+  // would fail if it were already evicted.
   const ending = details.filter((it) => it.transfer === true && it.out !== "evicted" && workers.includes(it.worker));
   const all = [...machines].flatMap(([worker, ids]) => ids.map((id) => ({ id, worker })));
   const plan = [
@@ -131,7 +135,10 @@ async function moveAll(found: Split): Promise<void> {
   print(flags.output, { from, to, machines: all }, () => text);
 }
 
-/** The workers that run in the new region, and not in the old one. Waits for one that has stopped for the split. */
+/**
+ * Returns the workers that are running in the new region and not in the old one. If workers have stopped for the split,
+ * waits briefly for one of them to arrive.
+ */
 async function arrivedWorkers(found: Split): Promise<{ split: Split; workers: string[] }> {
   const { from, to, flags } = found;
   const source = await findRegionAgent(found.fleet, from);
@@ -157,7 +164,7 @@ async function arrivedWorkers(found: Split): Promise<{ split: Split; workers: st
   throw failure ?? new AppError("row-absent", `no worker has gone from ${from} to ${to}`, { hint });
 }
 
-/** By membership, because `/v1/workers` counts a stopped agent as running for a while. */
+/** Uses the gossip membership, because `/v1/workers` still counts a stopped agent as running for a while. */
 async function runningWorkers(client: PatinaClient): Promise<string[]> {
   const { workers } = await client.call(API.listWorkers);
   const { self, members } = await client.call(API.listMembers);
@@ -177,7 +184,8 @@ async function moveOf(split: Split, source: PatinaClient, worker: string, ids: r
   const { table } = flags;
   const move = { fleet, table, to: worker, region: to, set: {}, say: () => undefined };
   const failures = await moveMachines(move, ids, (id) => note(pc.dim(`${id} on ${worker}`)));
-  // The worker's registrar has written these rows in the new region by itself.
+  // A move fails if the worker's registrar has already written the same row in the new region. In that case, only the
+  // old row has to be deleted.
   const there = new Set(failures.size === 0 ? [] : await idsOn(await findRegionAgent(fleet, to), worker, flags));
   const twice = [...failures].flatMap(([id, { code }]) =>
     code === "version-mismatch" && REGISTERED.test(id) && there.has(id) ? id : [],
@@ -195,7 +203,10 @@ async function moveOf(split: Split, source: PatinaClient, worker: string, ids: r
   });
 }
 
-/** The revocation comes first, since a second run passes over a worker that is evicted. */
+/**
+ * Removes a transferred worker from its old region. The revocation comes first, because a rerun after an interruption
+ * skips workers that are already evicted.
+ */
 async function end({ fleet, from, flags }: Split, source: PatinaClient, worker: string): Promise<void> {
   const { workers } = await source.call(API.listWorkers);
   const nodes = workers.filter((it) => it.worker === worker).map(({ node }) => node);

@@ -1,4 +1,8 @@
-/** `patina region undo --region REGION --to TIME`: takes rows back to an earlier state while the region runs. */
+/**
+ * Implements `patina region undo --region REGION --to TIME`, which reverts mistaken writes while the region keeps
+ * running. It compares the selected rows with an earlier checkpoint, and writes the old values back as ordinary writes.
+ * Without `--yes`, it only previews the difference, and prints the command that applies it.
+ */
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { partsOfId } from "@patina/checkpoint";
@@ -33,7 +37,7 @@ interface UndoFlags extends CommonOptions, RewriteFlags, Omit<DestructiveFlags, 
   readonly ignoreOldMoves?: boolean;
 }
 
-/** What happened to a row, and the write that undoes it. */
+/** Maps what happened to a row, as `--only` names it, to the write that undoes it. */
 const UNDONE_BY = new Map<string, Action>([
   ["deleted", "insert"],
   ["changed", "update"],
@@ -58,7 +62,7 @@ export function addRegionUndo(region: Command): void {
     .action(inRegion(undo));
 }
 
-/** Dropping the first of two conditions would undo more than was asked for. */
+/** Rejects a second `--where`. Commander would drop the first condition, and so revert more rows than intended. */
 function once(text: string, before: string | undefined): string {
   if (before !== undefined) throw new InvalidArgumentError("Give one condition, and join its parts with AND.");
   return text;
@@ -109,7 +113,10 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     );
 }
 
-/** The previewed undo with fixed times, because an age would mean another time at the next run. */
+/**
+ * Builds the command that applies the previewed undo. It uses absolute times, because "10 minutes ago" would mean a
+ * later time in the next run.
+ */
 function applyCommand(region: string, flags: UndoFlags, until: string): string {
   const { to, table = [], where, only = [], absentOwners, reason } = flags;
   const options = [

@@ -1,4 +1,9 @@
-/** `patina region restore|rollback|readmit`: start a new generation of a cluster from a checkpoint, or the global index from the regions. */
+/**
+ * Defines the `patina region` command group, and implements `restore`, `rollback` and `readmit`. All three start a new
+ * generation of a cluster: its agents restart from a checkpoint, and reject data from earlier generations. The global
+ * index can also be rebuilt from the regions instead of a checkpoint. The procedure is in @patina/restore, and this
+ * file handles options, confirmation and output.
+ */
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { agentsOf, callerName, GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/operator";
 import { openSource } from "@patina/backup";
@@ -36,12 +41,12 @@ interface RestoreFlags extends Flags {
 }
 
 interface RollbackFlags extends Flags {
-  /** Left out by `rebuild`. */
+  /** The checkpoint to roll back to. It is absent when the global index is rebuilt from the regions. */
   readonly to?: string;
 }
 
 const WHICH = "a checkpoint id, a time (all that was checkpointed until then), or `latest`";
-/** In place of a checkpoint, for the global tier. */
+/** The value of `--from` that rebuilds the global index from the regions. */
 const REGIONS = "regions";
 
 export function addRegion(program: Command): void {
@@ -120,7 +125,10 @@ async function rollback(cluster: string, options: RollbackFlags): Promise<void> 
   printRolledBack(options, ran);
 }
 
-/** Its plan needs no checkpoint, so a dry run takes none. */
+/**
+ * Restarts a region from a fresh checkpoint as a new generation. The plan is confirmed first, so that a dry run takes
+ * no checkpoint.
+ */
 async function readmit(region: string, options: Flags): Promise<void> {
   agentsOf(await fleetOf(options), region);
   const plan = [
@@ -135,7 +143,7 @@ async function readmit(region: string, options: Flags): Promise<void> {
 interface Ran {
   readonly result: RestoredCluster;
   readonly took: string;
-  /** Only for a region whose agents run. */
+  /** The result of settling machine moves. It is set only for a region whose agents are running. */
   readonly moves: MovesFound | undefined;
 }
 
@@ -175,7 +183,8 @@ async function run(
     );
   }
   const isRunningRegion = result.started && cluster !== GLOBAL_CLUSTER;
-  // The checkpoint lacks this region's half of every later move.
+  // If a machine moved to or from this region after the checkpoint, the restore has undone this region's half of the
+  // move.
   const moves = isRunningRegion ? await settleMoves({ fleet, mayWrite: true }) : undefined;
   const isOld = result.lostSeconds * 1000 > MOVE_NOTES_FOR_MS && Object.keys(fleet.regions).length > 1;
   if (isOld && cluster !== GLOBAL_CLUSTER)
@@ -193,7 +202,7 @@ function interruptedText(cluster: string, stage: "opening" | "open", generation:
     : `Generation ${generation} is open, and that cannot be taken back. ${then} The same command waits for them.`;
 }
 
-/** In the JSON of a rollback, `rows` are those that change. */
+/** Prints the result of a rollback. In its JSON, `rows` counts the changed rows rather than all restored rows. */
 function printRolledBack({ output, dryRun }: Flags, { result, took, moves }: Ran): void {
   print(output, { ...result, rows: result.changed, moves }, () =>
     dryRun === true ? dryRunText(result, "rollback") : rolledBackText(result, took) + (moves ? movesText(moves) : ""),

@@ -1,4 +1,8 @@
-/** `patina register`: keeps rows for this worker's containers and services, or for a Kubernetes cluster's pods, until it is stopped. */
+/**
+ * Implements `patina register`, which runs a registrar until it is stopped. A registrar watches a worker's containers
+ * and services, or a Kubernetes cluster's pods, and keeps a machine row up to date for each. This file validates the
+ * flags and connects to the agent. The registrar itself is in @patina/registrar.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf, printable } from "@patina/base";
 import { API } from "@patina/contract";
@@ -42,7 +46,10 @@ interface RegisterFlags {
 const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 const NAME_A_SOURCE = "Add --docker, --services DIR, --consul or --from-consul.";
 
-/** Ids, file names and errors come from other programs, and must not begin a new line in the log. */
+/**
+ * Logs a line with control characters escaped. Ids, file names and errors come from other programs, and could otherwise
+ * forge log lines.
+ */
 const say: Worker["say"] = (text, priority) => note(printable(text), priority);
 
 export function addRegister(program: Command): void {
@@ -72,7 +79,9 @@ export function addRegister(program: Command): void {
     .action(register);
 }
 
-/** For flags that a unit will pass to the command later. Throws `bad-request`. */
+/**
+ * Validates flags that a systemd unit will later pass to `patina register`. Throws `bad-request` if they are invalid.
+ */
 export function checkRegisterFlags(words: readonly string[]): void {
   const command = withFlags(
     new Command()
@@ -197,7 +206,10 @@ function agentsIn(list: string): string[] {
   });
 }
 
-/** A registrar waits for its agent until `stop`, and then gets undefined. `--leave` has no `stop`, and fails at once. */
+/**
+ * Retries a request until the agent is up, or returns undefined once `stop` is aborted. `--leave` passes no `stop`, and
+ * so fails immediately if the agent is down.
+ */
 async function askAgent<T>(ask: () => Promise<T>, stop: AbortController | undefined): Promise<T | undefined> {
   return stop === undefined ? ask() : waitForAgent(ask, say, stop.signal);
 }
@@ -210,7 +222,10 @@ async function identifyRegion(client: PatinaClient, agents: readonly string[]): 
   return region;
 }
 
-/** A silent agent uses up the time of one call, and the next call goes to another agent. */
+/**
+ * Fetches the region's name, with one attempt per agent. An unresponsive agent uses up a whole call's timeout, and the
+ * client then sends the next call to another agent.
+ */
 async function regionAt(client: PatinaClient, agents: number): Promise<string> {
   try {
     return (await client.call(API.getLiveness)).cluster ?? "";

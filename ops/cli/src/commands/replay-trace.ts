@@ -1,6 +1,8 @@
 /**
- * Replays a trace into a fleet and checks the result: equal digests, a correct index, and no more index writes than class
- * changes.
+ * Replays a recorded workload for `patina dev --trace`, and then checks the fleet. All replicas must agree, and every
+ * app must resolve to exactly the regions that have it. The global index must also have been written only when
+ * necessary: when an app entered or left a region or changed its class there (serving or standby), and not for every
+ * machine change.
  */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
@@ -47,7 +49,7 @@ export async function replayTrace(
     : `${rowsWritten} global rows were written for ${account}`;
 }
 
-/** Apps for which the router names other regions than those that have them. */
+/** Describes each app that the router does not resolve to exactly the regions that have it. */
 async function misresolved(fleet: Fleet, apps: ReadonlySet<string>): Promise<string[]> {
   const router = await findRouter(fleet);
   const here = new Map<string, string[]>();
@@ -66,9 +68,9 @@ async function misresolved(fleet: Fleet, apps: ReadonlySet<string>): Promise<str
 }
 
 interface RowCounts {
-  /** Changes of class that the borders published. */
+  /** The changes of class that the regions published. */
   readonly transitions: number;
-  /** Rows that audits added: a border had seen these apps before it became the publisher. */
+  /** The rows that index audits added, for apps that an agent had seen before it became its region's publisher. */
   readonly repaired: number;
   /** Requests that were sent again, possibly to another global agent, which may write the same row a second time. */
   readonly unanswered: number;
@@ -76,7 +78,7 @@ interface RowCounts {
   readonly rowsWritten: number;
 }
 
-/** Asks all borders, since a former publisher's changes count as well. */
+/** Sums the counters of all agents, because changes sent by a former publisher also count. */
 async function countRows(fleet: Fleet): Promise<RowCounts> {
   const told = { transitions: 0, repaired: 0, unanswered: 0 };
   for (const { api } of Object.values(fleet.regions).flat()) {

@@ -1,4 +1,8 @@
-/** Chooses the agent that resolves an app for a command: a router, or a worker if no router answers. */
+/**
+ * Chooses the agent that `patina apps resolve` and `patina apps explain` query. This is normally a router. If all
+ * routers are unreachable, the commands fall back to the worker that knows most about the app, and warn that the result
+ * may be incomplete.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { type AppError, appNameProblem, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -16,13 +20,16 @@ import { note } from "../output.js";
 
 const TIMEOUT_MS = 5000;
 
-export interface Resolving extends Pick<Answering, "agents" | "kind" | "doubt"> {
+export interface Resolving extends Omit<Answering, "what"> {
   readonly agent: PatinaClient;
-  /** Only while no router answers: a worker of each region, or the reason why none answers. */
+  /**
+   * Set only if no router is reachable. It maps each region to one of its workers, or to the error from trying to reach
+   * one.
+   */
   readonly workers?: ReadonlyMap<string, PatinaClient | AppError>;
 }
 
-/** Throws the routers' error if no worker answers either. */
+/** If no worker is reachable either, throws the error from contacting the routers. */
 export async function resolvingAgent(fleet: Fleet, app: string, near: string | undefined): Promise<Resolving> {
   const answering = await answeringFor(fleet);
   try {
@@ -35,8 +42,9 @@ export async function resolvingAgent(fleet: Fleet, app: string, near: string | u
 }
 
 /**
- * Without routers, a worker knows its own region and the apps that it was already asked for. `--near REGION` asks what callers in that
- * region get. Otherwise the worker that knows the most about the app answers.
+ * Picks a worker to stand in for the routers. During their outage, a worker knows only its own region and the apps that
+ * it already subscribes to. With `--near REGION`, that region's worker is chosen, to show what its clients get.
+ * Otherwise the worker that knows most about the app is chosen.
  */
 async function bestWorker(fleet: Fleet, app: string, near: string | undefined): Promise<Resolving | undefined> {
   const workers = new Map<string, PatinaClient | AppError>();
@@ -62,7 +70,10 @@ async function bestWorker(fleet: Fleet, app: string, near: string | undefined): 
   return { kind: "workers", agent: best.agent, agents, workers };
 }
 
-/** A worker with endpoints in its own region knows their current state, so those count before remembered ones. */
+/**
+ * Scores how much a worker knows about the app. A worker with endpoints in its own region knows their current state, so
+ * it ranks above a worker with only cached ones.
+ */
 async function knowledgeOf(worker: PatinaClient, app: string, region: string): Promise<number> {
   if (appNameProblem(app) !== undefined) return 0;
   const { result, endpoints = [] } = await worker.call(API.getEndpoints, { path: { app }, timeoutMs: TIMEOUT_MS });

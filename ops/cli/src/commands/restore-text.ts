@@ -1,4 +1,8 @@
-/** The plan and the result of a restore or a rollback, for people. */
+/**
+ * Formats the plan and the result of `patina region restore` and `patina region rollback` as text. Both commands
+ * restart a cluster from a checkpoint as a new generation, which is the numbered period between two restores. A
+ * `checkpoint` of null means that the global index is rebuilt from the regions instead.
+ */
 import { clusterFlag } from "@patina/health";
 import { agentsOfCluster, entranceOf, type Fleet } from "@patina/operator";
 import type { RestoredCluster, RestorePlan } from "@patina/restore";
@@ -6,7 +10,10 @@ import { counted, renderTable } from "../output.js";
 
 const NO_ROWS = "none";
 
-/** What an operator has to know before the restore begins. From outside the fleet's network, a silent agent may well run. */
+/**
+ * Returns the plan that the operator sees before the restore begins. If the command runs through a tunnel, the plan
+ * warns that unreachable agents may be running, and would lose their later writes.
+ */
 export function intentOf(plan: RestorePlan, fleet: Fleet, isCopy: boolean): string[] {
   const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
   const restart = running.length === 0 ? [] : [`restart its ${counted(running.length, "running agent")}`];
@@ -28,7 +35,10 @@ export function intentOf(plan: RestorePlan, fleet: Fleet, isCopy: boolean): stri
   ];
 }
 
-/** Nothing for the plan of an interrupted run of 0.4.0. */
+/**
+ * Describes what a rebuild of the index does to the user's own tables in the global tier. A plan resumed from an
+ * interrupted run of 0.4.0 lacks this information.
+ */
 function ownTablesText({ ownTables }: RestorePlan): string[] {
   if (ownTables === undefined) return [];
   const { kept, lost, damage } = ownTables;
@@ -51,19 +61,19 @@ function revertedText(changed: RestorePlan["changed"], isCopy: boolean): string 
     : `revert at least ${rowsText(changed)}`;
 }
 
-/** `900 rows in machines, 1 row in notes`. */
+/** Formats row counts as `900 rows in machines, 1 row in notes`, without Patina's internal tables. */
 function rowsText(counts: Readonly<Record<string, number>>): string {
   const own = Object.entries(counts).filter(([table]) => !table.startsWith("_patina_"));
   return own.map(([table, rows]) => `${counted(rows, "row")} in ${table}`).join(", ") || "no rows";
 }
 
-/** For a run that found the agents in the generation of an earlier, interrupted run. */
+/** The result of a run that found that the agents had already completed an earlier, interrupted restore. */
 function followedText({ cluster, generation }: RestoredCluster): string {
   return `This run has taken nothing back: ${cluster} was already in generation ${generation}, which an interrupted run had opened.
 Writes since then stay. To take those back too, run the command once more.\n`;
 }
 
-/** Follows the plan, and adds only what the plan does not say. */
+/** Returns the text that a dry run prints after the plan. */
 export function dryRunText(plan: RestoredCluster, mode: "restore" | "replace" | "rollback"): string {
   if (plan.resumed === "followed") return followedText(plan);
   const { cluster, checkpoint, checkpoints, storedBytes, rows, running, generation } = plan;

@@ -1,4 +1,8 @@
-/** `patina revoke token|certificate|host|list`: ends one credential for good, with the tokens that it made. */
+/**
+ * Implements `patina revoke token|certificate|host|list`. A revocation permanently invalidates one credential, and by
+ * default also the tokens that were created with it. This file identifies the credential and shows the plan, and
+ * `revoking.ts` sends the revocation to the agents.
+ */
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { idInToken } from "@patina/api";
@@ -69,7 +73,10 @@ async function token(given: string, options: Flags & { join?: boolean; keepIssue
   print(options.output, answer, () => revokedText(`token ${id}`, { ...answer, tokens: others }));
 }
 
-/** Agents take any id, so a typing mistake would look like a success. A token that is gone may still be the issuer of others. */
+/**
+ * Throws unless the cluster knows the token. Agents accept a revocation for any id, so a typo would otherwise look like
+ * a success. A token that no longer exists still counts as known if it issued other tokens.
+ */
 async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<void> {
   const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
   const { tokens, join_tokens: joins = [] } = await client.call(API.listTokens);
@@ -83,7 +90,8 @@ async function certificate(given: string, options: Flags & KeepFlags): Promise<v
   const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
   const isSerial = !existsSync(given) && SERIAL.test(given);
   const serial = isSerial ? given : await serialIn(given, cluster);
-  // The newest comes last, because this command may be using it.
+  // The earlier certificates that this one replaced are revoked too. The newest comes last, because this command may be
+  // authenticating with it.
   const serials = [...(isSerial ? [] : replacedSerials(given)), serial];
   const ended: NonNullable<Revoked["tokens"]>[number][] = [];
   const ids = serials.map(certificateId);

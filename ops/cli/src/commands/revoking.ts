@@ -1,4 +1,8 @@
-/** Takes a revocation to every agent that has to know it, because gossip does not reach an agent behind a cut. */
+/**
+ * Sends the revocation of a token, certificate or host to the agents, for commands such as `patina revoke` and `patina
+ * workers remove --revoke`. Revocations also spread by gossip, but gossip does not reach an agent behind a network
+ * partition. The command therefore contacts every affected agent directly, and reports those that it cannot reach.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, isNodeId, messageOf, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
@@ -21,7 +25,10 @@ export type Revoked = Answer<typeof API.revoke>;
 
 type Request = (client: PatinaClient) => Promise<Revoked>;
 
-/** The first agent that answers decides. The others are then told, and named on stderr if they do not answer. */
+/**
+ * Revokes at the first reachable agent, and returns its response. The other agents are then notified, and failures
+ * there are only reported on stderr.
+ */
 export async function revokeAtEach(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
   const answer = await request(await anyAgent(agents, cluster));
   await tellEach(agents, request, "until it hears from its peers");
@@ -32,7 +39,10 @@ export async function revokeCredential(fleet: Fleet, cluster: string, id: string
   return revokeAtEach(agentsOfCluster(fleet, cluster), cluster, revocationOf(id, keep));
 }
 
-/** `api` is the host's own URL. The host may be in other hands, so it decides nothing, and gets no token. */
+/**
+ * Revokes a host in its own cluster and in the other tier. `api` is the host's URL. The host may be compromised, so its
+ * response is ignored, and it is never sent the operator's token.
+ */
 export async function revokeHost(
   fleet: Fleet,
   cluster: string,
@@ -57,17 +67,23 @@ export function revokedText(what: string, { tokens = [] }: Revoked): string {
   return [`${what} is revoked`, ...ended, ""].join("\n");
 }
 
-/** Asks several at once, because hosts are often revoked when many of them are gone. */
+/**
+ * Finds a reachable agent. Agents are probed in parallel, because hosts are often revoked when many of them are down.
+ */
 async function anyAgent(agents: readonly FleetAgent[], cluster: string): Promise<PatinaClient> {
   let found: PatinaClient | undefined;
   await mapLimited(agents, async (agent) => {
     const client = found ?? (await findAgent([agent], cluster).catch(() => undefined));
     found ??= client;
   });
-  return found ?? findAgent(agents.slice(0, 1), cluster); // Its error names the cause.
+  // If none responded, this call throws an error with the cause.
+  return found ?? findAgent(agents.slice(0, 1), cluster);
 }
 
-/** Every agent gets `keep`: one that has not heard of it yet would delete those tokens for all. */
+/**
+ * Builds the request. Every agent must be sent the `keep` list, because an agent without it would delete those tokens,
+ * and the deletion would replicate.
+ */
 function revocationOf(id: string, keep: Kept = []): Request {
   return async (client) => client.call(API.revoke, { body: { id, ...(keep.length > 0 && { keep }) } });
 }
@@ -77,14 +93,17 @@ async function tellEach(agents: readonly FleetAgent[], request: Request, until: 
     await request(new PatinaClient(api, { timeoutMs: TELL_WITHIN_MS })).catch((thrown: unknown) => {
       const { code, message } = asAppError(thrown);
       if (code === "row-absent") return; // Gossip has removed the token there already.
-      // A credential that has revoked itself is refused by the agents that know.
+      // If the command has revoked its own credential, this rejection shows that the agent already has the revocation.
       if (code === "credential-refused" && message.includes("revoked")) return;
       note(`${name} may accept it ${until}: ${messageOf(thrown)}`);
     });
   });
 }
 
-/** Throws `member-unknown`, and `bad-request` if several nodes are meant. */
+/**
+ * Finds a member by name, address, node id or id prefix. Throws `member-unknown` if no node matches, and `bad-request`
+ * if several do.
+ */
 export async function findHost(
   fleet: Fleet,
   cluster: string,
@@ -105,7 +124,7 @@ export async function findHost(
     ...[...apis].flatMap(([node, api]) => (api === namedApi || URL.parse(api)?.hostname === given ? node : [])),
   ];
   const all = [...apis.keys(), ...unheard.map(({ nodeId }) => nodeId), ...evicted, ...(isNodeId(given) ? [given] : [])];
-  // A short prefix could be a mistyped name, and a revocation cannot be taken back.
+  // A prefix needs eight digits, because a shorter one could be a mistyped name, and a revocation cannot be reverted.
   const nodes = [...new Set(named.length > 0 ? named : all.filter((id) => given.length >= 8 && id.startsWith(given)))];
   const withState = (id: string): string =>
     `${id} (${[self, ...members].find(({ nodeId }) => nodeId === id)?.state ?? "no member"})`;

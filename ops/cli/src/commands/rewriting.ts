@@ -1,4 +1,8 @@
-/** The options and the output that `patina region undo` and `patina salvage replay` share. */
+/**
+ * Holds the options and output that `patina region undo` and `patina salvage replay` share. Both commands do a
+ * "rewrite": they compare saved rows with a running cluster, and write the differences back as ordinary writes. Each
+ * differing row has an outcome, which says how it is written or why it is left alone.
+ */
 import { EXIT } from "@patina/base";
 import { ABSENT_OWNERS, type Difference, type Outcome, type RewriteOptions, type ShownRow } from "@patina/restore";
 import { systemNow } from "@patina/system";
@@ -93,7 +97,10 @@ function changeText({ key, present, wanted, detail }: ShownRow): string {
   return detail ?? (text.length > SHOWN_CHARACTERS_MAX ? `${text.slice(0, SHOWN_CHARACTERS_MAX)}…` : text);
 }
 
-/** Rows that lost to a newer write are no failure. */
+/**
+ * Sets a failing exit status if some rows could not be written. Rows that were skipped because of a newer write do not
+ * count.
+ */
 export function failIfUnwritten({ unwritten }: Difference): void {
   if (unwritten === 0) return;
   note(`${counted(unwritten, "row")} could not be written. Remove the cause, and run the same command again.`);

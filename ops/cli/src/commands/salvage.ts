@@ -1,4 +1,9 @@
-/** `patina salvage list|replay|dismiss`: the rows that a rollback took back, or that an agent of an earlier release put aside. */
+/**
+ * Implements `patina salvage list|replay|dismiss`, which manage saved rows. Before a rollback replaces an agent's data,
+ * the agent saves the rows that would be lost to a file. Agents of earlier releases also set rows aside in such files.
+ * An operator can count these rows, write selected ones back to the cluster, or dismiss the files so that agents stop
+ * reporting them.
+ */
 import { statSync } from "node:fs";
 import { AppError, EXIT, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
@@ -138,7 +143,7 @@ async function replay(
   try {
     for (const file of await originalsOf(fleet, region, finished)) await dismissFile(file);
   } catch (thrown) {
-    // The rows are written, which is all that a caller with the right `write` can do.
+    // The replay itself has succeeded. A user who has only the `write` permission cannot dismiss files.
     note(
       `The agents go on reporting these files until \`patina salvage dismiss --region ${region}\`: ${messageOf(thrown)}`,
     );
@@ -175,7 +180,10 @@ async function sourcesOf(
   return { sources, workers: new Map(workers.map(({ node, worker }) => [node, worker])) };
 }
 
-/** A rollback's files hold the bad rows that it removed, so they are never selected without being named. */
+/**
+ * Returns the agents' files that the flags select. A rollback's files are included only if `--rollback` names it,
+ * because they hold the bad rows that the rollback was meant to remove.
+ */
 async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFlags): Promise<HeldFile[]> {
   const all = agentsOfCluster(fleet, region);
   const agents = all.filter(({ name }) => name === (agent ?? name));
@@ -197,7 +205,10 @@ async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFl
   return files.filter((file) => selected.includes(file.rollback));
 }
 
-/** The agents' files that these sources are, or are copies of. A pipe cannot be read a second time. */
+/**
+ * Returns the agents' files that correspond to these sources, so that they can be dismissed. A local copy is matched by
+ * reading it again, so pipes are skipped.
+ */
 async function originalsOf(fleet: Fleet, region: string, sources: readonly Source[]): Promise<HeldFile[]> {
   const paths = sources.filter((source) => typeof source === "string");
   if (paths.length === 0) return sources.filter((source) => typeof source !== "string");

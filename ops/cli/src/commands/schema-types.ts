@@ -1,4 +1,7 @@
-/** `patina schema show --types`: prints a region's tables as a TypeScript type for `connect<Schema>()`. */
+/**
+ * Implements `patina schema show --types`, which prints a region's tables as a TypeScript type. Users pass that type to
+ * the client library's `connect<Schema>()` to get typed rows.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/operator";
@@ -7,6 +10,7 @@ import type { Command } from "commander";
 import { printText } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
+/** The TypeScript type for each SQLite column affinity. */
 const TYPES: Readonly<Record<string, string>> = {
   text: "string",
   integer: "number",
@@ -14,7 +18,10 @@ const TYPES: Readonly<Record<string, string>> = {
   numeric: "number | string",
 };
 
-/** By the declared type, where that says more than the affinity. A BOOLEAN takes `true`, and is read as 1. */
+/**
+ * Overrides for declared types that are more specific than their affinity. A BOOLEAN column accepts `true`, but returns
+ * 1.
+ */
 const DECLARED: Readonly<Record<string, string>> = {
   BLOB: "number[]",
   BOOL: "number | boolean",
@@ -37,6 +44,7 @@ export async function printTypes(client: PatinaClient): Promise<void> {
   printText(`// Whole numbers beyond 2^53 arrive as text.\nexport type Schema = {\n${texts.join("")}};\n`);
 }
 
+/** Renders one column. A constraint such as `CHECK (state IN ('a', 'b'))` becomes a union of string literals. */
 function fieldOf({ name, type, affinity, definition, isNullable }: Column): string {
   const [, checked, choices = ""] =
     /CHECK\s*\(\s*(\w+)\s+IN\s*\(((?:\s*'[\w -]*'\s*,?)+)\)\s*\)/i.exec(definition) ?? [];

@@ -1,4 +1,8 @@
-/** `patina schema`: shows the tables of a cluster, plans changes from a schema file, and applies them to all agents. */
+/**
+ * Implements `patina schema show|apply|drop`, which manage a cluster's tables. A schema is sent to one agent and
+ * replicates from there, and the command waits until the other agents have adopted it. Removing a table or column takes
+ * two steps: `apply` hides it but keeps its data, and `drop` then erases the data.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
@@ -28,6 +32,7 @@ interface SchemaFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
 
 type Applied = Answer<typeof API.applySchema>;
 
+/** The schema that one agent has. The version and hash are undefined if the agent is unreachable. */
 interface Adoption {
   readonly agent: string;
   readonly version: number | undefined;
@@ -62,7 +67,10 @@ export function addSchema(program: Command): void {
     .action(drop);
 }
 
-/** All agents must have hidden the table or column first: an agent that still shows it would go on writing to it. */
+/**
+ * Erases hidden tables or columns. All agents must have hidden them first, because an agent that still shows one would
+ * keep writing to it.
+ */
 async function drop(names: readonly string[], options: SchemaFlags): Promise<void> {
   const fleet = await fleetOf(options);
   const { name, agents } = targetOf(fleet, options);
@@ -118,7 +126,10 @@ async function plan(files: readonly string[], options: SchemaFlags): Promise<voi
   print(options.output, answer, () => planText(answer));
 }
 
-/** Longer than an agent lets a plan take, so that its own error arrives. */
+/**
+ * This is longer than the agent's own time limit for a plan, so that the user sees the agent's error instead of a
+ * timeout.
+ */
 const ANSWER_WITHIN_MS = 180_000;
 
 async function send(
@@ -206,7 +217,10 @@ function joined(names: string, before: string | undefined): string {
   return before === undefined ? names : `${before},${names}`;
 }
 
-/** An agent that is cut off would keep the schema to itself until the cut ends. */
+/**
+ * Returns the agent that sees the most live members. A schema sent to an isolated agent would not spread until the
+ * network partition ends.
+ */
 async function bestConnected(agents: readonly FleetAgent[], name: string): Promise<PatinaClient> {
   const asking = agents.slice(0, COMPARED_MAX).map(async (agent) => {
     const client = new PatinaClient(agent.api, { timeoutMs: COMPARE_WITHIN_MS });

@@ -1,6 +1,7 @@
 /**
- * `patina query` and `patina exec`: SQL in regions. A query runs in several regions at once, and an unreachable region does not
- * affect the rows of the others.
+ * Implements `patina query`, which runs a SELECT, and `patina exec`, which runs a write in one region. Each region has
+ * its own data, so a query runs in the selected regions in parallel, and its rows are combined with a leading `region`
+ * column. If a region is unreachable, the rows of the others are still printed.
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, type ErrorCode, messageOf, EXIT } from "@patina/base";
@@ -94,7 +95,7 @@ async function query(given: string | undefined, options: QueryFlags): Promise<vo
 interface Target {
   readonly name: string;
   readonly client: () => Promise<PatinaClient>;
-  /** Set if the client is a router's, which asks this region. */
+  /** Set if the client connects to a router, which forwards the query to this region. */
   readonly scope?: string;
 }
 
@@ -115,6 +116,7 @@ async function throughRouter(router: PatinaClient, region: string, body: unknown
   throw new AppError("agent-unreachable", `${router.url} broke off in the middle of its answer`);
 }
 
+/** One line of a router's streamed response. `eoq` marks the end of the query. */
 interface ScopedLine {
   readonly columns?: string[];
   readonly row?: [number, unknown[]];
@@ -128,9 +130,13 @@ async function targetsOf(fleet: Fleet, { region, app, all, global }: QueryFlags)
     throw new AppError("bad-request", "--region, --app, --all and --global exclude each other");
   }
   if (global === true) return [{ name: "global", client: () => findRouter(fleet) }];
-  const regions =
-    region !== undefined ? [region] : app !== undefined ? await regionsOf(fleet, app) : Object.keys(fleet.regions);
+  let regions: string[];
+  if (region !== undefined) regions = [region];
+  else if (app !== undefined) regions = await regionsOf(fleet, app);
+  else regions = Object.keys(fleet.regions);
+  // Throws if a region is unknown.
   for (const name of regions) agentsOf(fleet, name);
+  // If this host can reach only a router, for example through a tunnel, that router forwards the queries.
   if (entranceOf(fleet)?.cluster === GLOBAL_CLUSTER)
     return regions.map((name) => ({ name, scope: name, client: () => findRouter(fleet) }));
   return regions.map((name) => ({ name, client: () => findRegionAgent(fleet, name) }));
@@ -153,7 +159,10 @@ interface ExecFlags extends CommonOptions {
   readonly param?: readonly string[];
 }
 
-/** Rows with an owner can be written only at that worker's agent. */
+/**
+ * Chooses the agent for a write. The choice matters because a row that a worker owns can be written only through that
+ * worker's agent.
+ */
 export async function writerOf({ region, worker, ...options }: ExecFlags): Promise<PatinaClient> {
   const agents = agentsOf(await fleetOf(options), region);
   if (worker === undefined) {

@@ -1,4 +1,8 @@
-/** What `patina status` asks each single agent. */
+/**
+ * Probes individual agents for `patina status`. Each agent is asked whether it is ready, and a second request tests
+ * whether it accepts the user's credential. The results become the `AgentFacts` from which the command derives its
+ * findings.
+ */
 import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
@@ -14,18 +18,18 @@ export interface AgentState {
   readonly of: FleetAgent;
   /** Undefined if the agent does not answer. */
   readonly readiness: Answer<typeof API.getReadiness> | undefined;
-  /** It may run, but this command lacks its authority. */
+  /** The agent may be running, but this command does not have the CA of its certificate. */
   readonly isUntrusted?: boolean;
-  /** It runs, and TLS refuses its certificate. */
+  /** The agent is running, but its certificate has expired. */
   readonly hasExpired?: boolean;
-  /** Why it refuses this command's credential. */
+  /** The error message, if the agent rejects this command's credential. */
   readonly refusal?: string | undefined;
 }
 
 export async function readinessOf(of: FleetAgent): Promise<AgentState> {
   const { name, api } = of;
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-  // `/readyz` checks no credential.
+  // `/readyz` needs no credential, so this second request tests the credential.
   const asking = client.call(API.getFleet).then(() => undefined, asAppError);
   return client.readiness().then(
     async (readiness) => {
@@ -44,7 +48,7 @@ export async function readinessOf(of: FleetAgent): Promise<AgentState> {
 
 export function agentFacts(cluster: string, state: AgentState, namesakes: Namesakes): AgentFacts {
   const { agent, of, readiness, refusal } = state;
-  // Hosts that have had one address in turn cannot be told apart by it.
+  // If several hosts have used this address, the address does not identify a node.
   const [node, ...more] = namesakes.nodesAt(of.api);
   const only = more.length === 0 ? node : undefined;
   const name = namesakes.label(agent, only);
@@ -54,7 +58,8 @@ export function agentFacts(cluster: string, state: AgentState, namesakes: Namesa
     const { ready, reasons } = readiness;
     return { name, state: ready ? "running" : "unready", reasons, reported: reportedIn(readiness), refusal };
   }
-  // An earlier host at this address may have had another name, whose removal would hit the wrong worker.
+  // In that case the worker name must match too. An earlier host at this address may have had another name, and the
+  // suggested command would remove the wrong worker.
   const own = only ?? namesakes.nodesAt(of.api, agent)[0];
   const successor = only && namesakes.successorOf(only);
   return { name, state: "silent", through: of.through, successor, removal: own && namesakes.removal(own, cluster) };

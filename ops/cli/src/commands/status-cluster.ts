@@ -1,4 +1,8 @@
-/** Gathers the facts about one cluster for `patina status`, from the agents that this host reaches and from the store. */
+/**
+ * Gathers the state of one cluster for `patina status`: its agents, apps, membership and backups. Most of it comes from
+ * the reachable agents, and the checkpoint store is read only if some agents are down. The result has the figures for
+ * the status table, and the facts from which findings are derived.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -13,37 +17,40 @@ import { membershipFacts } from "./status-members.js";
 
 const TIMEOUT_MS = 3000;
 
-/** A row of the table, and the fields of `-o json` beside the findings. */
+/** One row of the status table. These fields also appear in `-o json`. */
 export interface Figures {
   readonly cluster: string;
   readonly agents: number;
   readonly ready: number;
-  /** Apps that the region has, or that the index has. Null if no agent answers. */
+  /** The number of apps in the region, or in the index for the global tier. Null if no agent responds. */
   readonly apps: number | null;
-  /** Since the newest checkpoint, in ms. Null without one. */
+  /** The age of the newest checkpoint. Null if none is known. */
   readonly checkpoint_age_ms: number | null;
-  /** For how long changes have waited for a checkpoint. Null if no agent says. */
+  /** How long changes have been waiting for a checkpoint. Null if no agent reports it. */
   readonly checkpoint_waiting_ms: number | null;
-  /** Neither an agent nor the store tells whether there is a checkpoint. */
+  /** Set if neither an agent nor the store could report whether a checkpoint exists. */
   readonly checkpoint_unknown?: true;
-  /** The cluster does not show its state to this caller. */
+  /** Set if the cluster denies this user access to its state. */
   readonly refused?: true;
-  /** Agents that this host cannot reach from outside the fleet's network. They may well run. */
+  /** The number of agents that cannot be reached from outside the fleet's network. They may still be running. */
   readonly unreached?: number;
-  /** No agent that this host reaches can tell whether they do. */
+  /** Set if no reachable agent knows whether the unreached agents are ready. */
   readonly ready_unknown?: true;
-  /** Of the global tier: it has no agents, because the only region is the whole fleet. */
+  /** Set for the global tier if the fleet is a single region that needs no routers. */
   readonly standalone?: true;
 }
 
 export interface Seen {
   readonly figures: Figures;
   readonly facts: ClusterFacts;
-  /** The agents that answer, the ready ones first. */
+  /** The agents that responded, with the ready ones first. */
   readonly up: readonly FleetAgent[];
 }
 
-/** `down` tells whether some or all agents are down, if `asked` does not have them all. */
+/**
+ * Builds a cluster's status from the probes of its agents. If some agents could not be probed, `down` says whether some
+ * or all agents are reported to be down.
+ */
 export async function lookAtCluster(
   fleet: Fleet,
   cluster: string,
@@ -87,9 +94,13 @@ interface StoreFacts extends Pick<ClusterFacts, "waiting" | "unstartedRestore" |
   readonly isUnread?: boolean;
 }
 
-/** An agent that waits for a checkpoint that it can restore opens no port, and leaves its reason in the store. */
+/**
+ * Reads from the store why agents may be down. An agent that is waiting for a usable checkpoint opens no port, so it
+ * writes its reason to the store instead.
+ */
 async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Promise<StoreFacts> {
-  const { storeStandingOf } = await import("@patina/restore"); // A healthy fleet's status does not load it.
+  // This package is loaded on demand, because a healthy fleet does not need it.
+  const { storeStandingOf } = await import("@patina/restore");
   const standing = await storeStandingOf(fleet, cluster, isAllDown).catch(asAppError);
   if (standing === undefined || standing instanceof AppError)
     return isAllDown ? { isUnread: true, storeFailure: standing?.message } : {};
@@ -101,7 +112,10 @@ async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Prom
   };
 }
 
-/** The sum of the regions' apps would count an app in two regions twice, so the index is asked for its own number. */
+/**
+ * Counts a cluster's apps. The global count comes from a router's metrics, because adding up the regions would count an
+ * app in two regions twice.
+ */
 async function appsIn(cluster: string, agents: readonly FleetAgent[]): Promise<number | null> {
   for (const { api } of agents) {
     const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });

@@ -1,4 +1,8 @@
-/** What `patina status` adds about credentials that end. */
+/**
+ * Detects certificate expiry for `patina status`. Agents report most expiring credentials themselves. This file covers
+ * the two cases that the command has to notice: an agent whose certificate has already expired, and the user's own
+ * client certificate.
+ */
 import { X509Certificate } from "node:crypto";
 import { endingText, isEnding } from "@patina/api";
 import { messageOf } from "@patina/base";
@@ -6,12 +10,15 @@ import { certificateFor, type Fleet } from "@patina/operator";
 import { clientNameOf, clientUri, expiryOf } from "@patina/security";
 import { systemNow } from "@patina/system";
 
-/** By OpenSSL's words. */
+/** Whether a request failed because of an expired certificate, judging by OpenSSL's error text. */
 export function isExpired(thrown: unknown): boolean {
   return messageOf(thrown).includes("certificate has expired");
 }
 
-/** The caller's own certificate, unless `said` has it: agents learn of it only through this command. */
+/**
+ * Returns a warning if the user's certificate has expired or will soon, unless an agent has already reported that.
+ * Agents learn of a client certificate only when it is used.
+ */
 export function ownEnding(fleet: Fleet, cluster: string, said: readonly string[]): string | undefined {
   const pair = certificateFor(fleet, cluster, process.env);
   const leaf = pair && parsed(pair.certificate);
@@ -33,6 +40,6 @@ function parsed(certificate: string): X509Certificate | undefined {
   try {
     return new X509Certificate(certificate);
   } catch {
-    return undefined; // Every request has failed with it, and is reported.
+    return undefined; // A damaged certificate makes every request fail, and those failures are reported.
   }
 }

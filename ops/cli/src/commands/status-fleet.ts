@@ -1,4 +1,8 @@
-/** Gathers the facts about a whole fleet for `patina status`. */
+/**
+ * Gathers the state of the whole fleet for `patina status`. It inspects all clusters in parallel, and adds two things
+ * that the routers know: which apps are unhealthy (`hurt` in the API), and which regions' heartbeats are overdue. If no
+ * router responds, each region is asked for its own unhealthy apps.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
@@ -11,13 +15,14 @@ import { hearsayAt, lookThrough } from "./status-through.js";
 type Regions = Answer<typeof API.listRegions>;
 
 const TIMEOUT_MS = 3000;
-/** A region that has just started gets the time of one heartbeat, in so many looks. */
+/** An overdue heartbeat is polled this many times, so that a region that has just started has time to send one. */
 const HEARTBEAT_LOOKS_MAX = 12;
 const LOOK_EVERY_MS = 500;
-/** So many agents of a cluster are asked for its hurt apps, one after the other. */
+/** The maximum number of agents in a cluster that are tried, one after another, for the list of unhealthy apps. */
 const ASKED_MAX = 3;
 
 export async function lookAtFleet(fleet: Fleet): Promise<{ seen: Seen[]; hurt: HurtApps | undefined }> {
+  // Through a tunnel or a local socket, only the entry agents are reachable, and they report on the others.
   const entrances = entrancesOf(fleet);
   const hearsay = entrances.length === 0 ? undefined : hearsayAt(entrances);
   const lookAt = async ([cluster, agents]: [string, readonly FleetAgent[]]): Promise<Seen> => {
@@ -64,7 +69,7 @@ async function ownAppsOf({ up, facts }: Seen): Promise<Pick<ClusterFacts, "hurt"
   };
 }
 
-/** An agent that fails has a finding of its own. */
+/** Returns the first successful response. Errors are ignored, because a failing agent is reported separately. */
 async function firstAnswer<T>(
   agents: readonly FleetAgent[],
   ask: (client: PatinaClient) => Promise<T>,
@@ -76,7 +81,10 @@ async function firstAnswer<T>(
   return undefined;
 }
 
-/** By region, the age of an overdue heartbeat, for regions that run. The index then lacks their new apps. */
+/**
+ * Returns the age of the last heartbeat for each running region whose heartbeat is overdue. The index lacks the new
+ * apps of such a region.
+ */
 async function unheardRegions(routers: readonly FleetAgent[], seen: readonly Seen[]): Promise<Map<string, number>> {
   const running = new Set(seen.flatMap(({ figures }) => (figures.ready > 0 ? figures.cluster : [])));
   const ask = async ({ api }: FleetAgent): Promise<Regions> =>

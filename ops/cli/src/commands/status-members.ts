@@ -1,4 +1,9 @@
-/** Compares one agent's view of its members with the agents that answer `patina status`. */
+/**
+ * Checks a cluster's gossip membership for `patina status`, by comparing one agent's member list with the agents that
+ * responded to the command. An agent that responds although its peer considers it dead is either revoked or behind a
+ * network partition (`cut`). The check also reports `unheard` members, which the agent knows from its database but has
+ * had no contact with since it started.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
 import { type ClusterFacts, routerHostsAmong } from "@patina/health";
@@ -12,7 +17,10 @@ type Facts = Pick<ClusterFacts, "revoked" | "unheard" | "cut" | "routerHosts">;
 
 const TIMEOUT_MS = 3000;
 
-/** One agent's view is enough: every member of a divided cluster misses the other side. */
+/**
+ * Uses the first agent that responds. One view is enough, because in a partition every member loses contact with the
+ * other side.
+ */
 export async function membershipFacts(
   cluster: string,
   up: readonly FleetAgent[],
@@ -39,7 +47,9 @@ export async function membershipFacts(
   return {};
 }
 
-/** Of all members that have not been evicted. Undefined for a member that gossip does not know. */
+/**
+ * Returns the API URL of each member that has not been evicted, or undefined for a member that gossip does not know.
+ */
 function enlistedApis({ self, members, unheard = [], evicted = [] }: Members): (string | undefined)[] {
   const enlisted = [self, ...members].filter(({ nodeId }) => !evicted.includes(nodeId));
   return [...enlisted.map(({ meta }) => meta.api), ...unheard.map(() => undefined)];
@@ -49,7 +59,7 @@ function isAt(api: string): (member: Member) => boolean {
   return ({ meta }) => meta.api === api;
 }
 
-/** None if the caller may not see revocations. */
+/** Returns the dead members that are revoked. The list is empty if the user may not read revocations. */
 async function revokedIn(cluster: string, client: PatinaClient, { members }: Members): Promise<Member[]> {
   const dead = members.filter(({ state }) => state === "dead");
   if (dead.length === 0) return [];
@@ -58,7 +68,10 @@ async function revokedIn(cluster: string, client: PatinaClient, { members }: Mem
   return dead.filter(({ nodeId }) => ids.has(hostId(cluster, nodeId)));
 }
 
-/** Gossip has no address of such members, so they may not be among the fleet's agents. They still keep the cluster from forgetting deletions. */
+/**
+ * Lists the unheard members, each with the command that removes it. Their addresses are unknown, so they may be missing
+ * from the fleet's agents, but they still keep the cluster from purging tombstones.
+ */
 async function unheardIn(
   cluster: string,
   asked: FleetAgent,
@@ -74,7 +87,10 @@ async function unheardIn(
   });
 }
 
-/** A new host may have the address of a dead one. */
+/**
+ * Names the responding agents that the member list shows as dead. An address that also has a member in another state is
+ * skipped, because a new host may reuse a dead host's address.
+ */
 function takenForDead(members: readonly Member[], up: readonly FleetAgent[]): string[] {
   const apisIn = (isDead: boolean): Set<string> =>
     new Set(members.filter(({ state }) => (state === "dead") === isDead).map(({ meta }) => meta.api));

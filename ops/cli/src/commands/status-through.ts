@@ -1,4 +1,9 @@
-/** What the one agent that this host reaches can tell `patina status` about the agents that it does not. */
+/**
+ * Lets `patina status` work when this host cannot reach most agents, because it connects through a tunnel or a local
+ * socket. An agent that it can reach is called an entry agent. A failed request to any other agent proves nothing about
+ * that agent's health. This file therefore fetches the entry agents' reports on the others, and merges these indirect
+ * reports with what the command could observe directly.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
@@ -11,20 +16,24 @@ type Entrance = NonNullable<ReturnType<typeof entranceOf>>;
 type Report = Answer<typeof API.getClusterReport>;
 
 const TIMEOUT_MS = 3000;
-/** An agent begins to ask its members for their readiness when it is first asked itself. */
+/**
+ * An agent starts polling its members' readiness only when its report is first requested. The report is therefore
+ * fetched twice, with this pause in between.
+ */
 const MEMBERS_ANSWER_WITHIN_MS = 1000;
 
+/** What an entry agent reports about one cluster. */
 interface Hearsay {
   readonly facts: ClusterFacts;
-  /** The name of the entrance. */
+  /** The name of the entry agent. */
   readonly by?: string;
-  /** Undefined if the entrance cannot tell. */
+  /** The number of ready agents. Undefined if the entry agent does not know it. */
   readonly ready?: number;
   readonly agents?: number;
   readonly apps?: number;
 }
 
-/** From outside the fleet's network, silence says nothing about an agent. What its peers or the routers see of it does. */
+/** Builds a cluster's status from the agents that were reached, and fills the gaps from the indirect report. */
 export async function lookThrough(
   fleet: Fleet,
   cluster: string,
@@ -35,7 +44,9 @@ export async function lookThrough(
   const unreached = states.length - reached.length;
   if (unreached === 0) return lookAtCluster(fleet, cluster, states);
   const heard = (await hearsay).get(cluster);
-  const down = heard?.facts.failure === undefined ? (heard?.ready === heard?.agents ? undefined : "some") : "all";
+  let down: "some" | "all" | undefined;
+  if (heard?.facts.failure !== undefined) down = "all";
+  else if (heard?.ready !== heard?.agents) down = "some";
   const own = await lookAtCluster(fleet, cluster, reached, down);
   const backup = own.facts.backup ?? heard?.facts.backup;
   const ageMs = own.figures.checkpoint_age_ms ?? backup?.ageMs;
@@ -64,7 +75,10 @@ export async function lookThrough(
   return { figures, facts, up: own.up };
 }
 
-/** The entrance's report also has what it says about itself, perhaps under another name. */
+/**
+ * Combines the direct and indirect facts about agents. The entry agent appears in both, possibly under different names,
+ * so problems that the indirect report already has are dropped from the direct facts.
+ */
 function withoutEchoes(asked: readonly AgentFacts[], heard: readonly AgentFacts[]): AgentFacts[] {
   const said = new Set(
     heard.flatMap(({ reported = [], reasons = [] }) => [...reported.map(({ text }) => text), ...reasons]),
@@ -80,7 +94,10 @@ function withoutEchoes(asked: readonly AgentFacts[], heard: readonly AgentFacts[
   return [...rest, ...heard];
 }
 
-/** By cluster. A cluster of which no entrance knows anything is missing. A worker's word on its own region goes before a router's. */
+/**
+ * Returns a report for each cluster that some entry agent knows. Routers come first in the list, so a worker's report
+ * on its own region replaces a router's.
+ */
 export async function hearsayAt(entrances: readonly Entrance[]): Promise<Map<string, Hearsay>> {
   const heard = await Promise.all(
     entrances.map(async (it) => (await heardBy(it)).map((one) => ({ ...one, by: it.name }))),
@@ -95,7 +112,7 @@ async function heardBy(entrance: Entrance): Promise<Hearsay[]> {
     const report = await client.call(API.getClusterReport);
     return [{ facts: factsOfReport(entrance.cluster, report), ...countsOf(report) }];
   };
-  // An agent that does not answer, or refuses the caller, is named by `status` itself.
+  // Errors are ignored, because `status` separately reports an entry agent that is unreachable or rejects the user.
   const answer = async (): Promise<Hearsay[]> => ask().catch(() => []);
   await answer();
   await delay(MEMBERS_ANSWER_WITHIN_MS);

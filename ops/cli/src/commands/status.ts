@@ -1,4 +1,8 @@
-/** `patina status`: the state of a whole fleet on one screen. It gathers facts, and prints what the judge finds in them. */
+/**
+ * Implements `patina status`, which shows the state of the whole fleet on one screen. `status-fleet.ts` gathers the
+ * facts, and `judgeFleet` turns them into findings, which are problems or warnings with a remedy. This file prints the
+ * findings about apps, then a table of the clusters, and then all other findings.
+ */
 import { EXIT } from "@patina/base";
 import {
   APPS,
@@ -60,7 +64,7 @@ async function status(options: StatusFlags): Promise<void> {
     );
     const healthy = findings.length === 0 ? `${pc.green("The fleet is healthy.")}\n` : "";
     const ofRouter = hurt === undefined ? [] : (hurt.emptied?.unchecked ?? [OLD_ROUTER]);
-    // A region that does not answer has a finding of its own.
+    // An unreachable region is left out here, because it is already reported as a finding.
     const unchecked = [...ofRouter, ...seen.flatMap(({ facts }) => facts.emptied?.unchecked ?? [])].filter(
       ({ region }) => !all.some(({ name, cluster }) => name === "lost-region" && cluster === region),
     );
@@ -80,11 +84,15 @@ function findingText(finding: Finding, options: CommonOptions): string {
 
 function rowOf(figures: Figures): unknown[] {
   const { cluster, agents, ready, apps, ready_unknown: isUnknown } = figures;
-  const colour = isUnknown ? pc.yellow : ready === agents ? pc.green : pc.red;
+  const colourIfKnown = ready === agents ? pc.green : pc.red;
+  const colour = isUnknown ? pc.yellow : colourIfKnown;
   return [cluster, colour(`${isUnknown ? "?" : ready} of ${agents}`), apps ?? "?", backupText(figures)];
 }
 
-/** The age stands in only where no agent says whether changes wait: an idle region's checkpoint is minutes old, and complete. */
+/**
+ * Describes how far the backup is behind. The checkpoint's age is only a fallback, because an idle region's checkpoint
+ * can be minutes old and still have every write.
+ */
 function backupText({
   checkpoint_age_ms: ageMs,
   checkpoint_waiting_ms: waitingMs,

@@ -1,4 +1,8 @@
-/** Makes a suggested command work on the same fleet as the command that suggests it. */
+/**
+ * Adapts the commands that `patina status` and others suggest, so that the user can paste them. If the user typed
+ * `--fleet` or `--addr`, the same flag is added to each suggestion. Otherwise the pasted command could run against a
+ * different fleet.
+ */
 import { shellWord } from "@patina/health";
 import type { CommonOptions } from "./options.js";
 
@@ -8,16 +12,19 @@ const ON_FLEET =
 
 type FleetFlags = Pick<CommonOptions, "fleet" | "addr">;
 
-/** Adds `--fleet` or `--addr` if the caller typed it. A value from the environment also applies to the next command. */
+/**
+ * Adds `--fleet` or `--addr` if the user typed it. A value from the environment is not added, because the next command
+ * inherits it.
+ */
 export function onSameFleet(command: string, { fleet, addr }: FleetFlags, env = process.env): string {
   const [flag, value, inherited] =
     fleet === undefined ? ["--addr", addr, env["PATINA_ADDR"]] : ["--fleet", fleet, env["PATINA_FLEET"]];
   if (value === undefined || value === inherited || !ON_FLEET.test(command)) return command;
-  // Everything after a bare `--` is an argument, and after `>` a file.
+  // The flag goes before an unquoted `--` or `>`, since what follows those is an argument or a file name.
   return command.replace(/(?<=^[^'"]*)(?= -- | > )|$/, () => ` ${flag} ${shellWord(value)}`);
 }
 
-/** The same for each command between backticks. */
+/** Applies `onSameFleet` to every command that appears between backticks in the text. */
 export function allOnSameFleet(text: string, flags: FleetFlags): string {
   return text.replace(/`(patina [^`]+)`/g, (_, line: string) => {
     const commands = line.split(/ && (?=patina )/).map((command) => onSameFleet(command, flags));
@@ -25,7 +32,10 @@ export function allOnSameFleet(text: string, flags: FleetFlags): string {
   });
 }
 
-/** Double quotes keep a condition such as `app = 'web'` readable, but a shell expands some characters between them. */
+/**
+ * Quotes SQL for a shell. Double quotes keep `app = 'web'` readable, so they are used unless the shell would interpret
+ * a character inside them.
+ */
 export function sqlWord(sql: string): string {
   return /["$`\\!]/.test(sql) ? shellWord(sql) : `"${sql}"`;
 }

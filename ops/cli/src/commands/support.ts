@@ -1,6 +1,7 @@
 /**
- * `patina support`: collects the state of every agent in one file for a bug report. It asks only routes that answer with neither rows nor
- * credentials, and reads no file of the fleet.
+ * Implements `patina support`, which collects the state of every agent in one compressed JSON file for a bug report.
+ * The file is meant to be shared, so the command calls only routes that return neither rows nor credentials, and
+ * includes none of the fleet's files.
  */
 import { writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
@@ -14,7 +15,7 @@ import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 
 const TIMEOUT_MS = 5000;
 const OF_EVERY_AGENT = ["/readyz", "/metrics"];
-/** These answers grow with the cluster, so only the first agents of each are asked. */
+/** The detailed responses grow with the cluster, so they are fetched from only this many agents per cluster. */
 const DETAILED_AGENTS_MAX = 20;
 const DETAILS = ["/v1/members", "/v1/digest", "/v1/schema", "/v1/fleet", "/v1/checkpoint-notes"];
 const OF_REGIONS = ["/v1/border", "/v1/workers"];
@@ -72,7 +73,7 @@ async function answersOf({ api }: FleetAgent, paths: readonly string[]): Promise
   return answers;
 }
 
-/** URLs in configurations and in errors may have a password. */
+/** Removes passwords and secret parameters from URLs, which can appear in configuration values and error messages. */
 export function withoutSecrets(text: string): string {
   return text
     .replaceAll(/(:\/\/|%3A%2F%2F)[^/\s"@&]+(@|%40)/gi, "$1REMOVED$2")

@@ -1,6 +1,7 @@
 /**
- * `patina switch`: makes the routers ignore the rows of a table or origin, or switches off a feature. The command
- * calls each global agent directly, so that it needs neither gossip nor a restart.
+ * Implements `patina switch`, which controls the routers' emergency switches. A switch disables a router feature, or
+ * makes routers ignore changes to one table or from one origin (writer). The command calls each router directly, so it
+ * needs neither working gossip nor a restart.
  */
 import { type Answer, API } from "@patina/contract";
 import { routersOf } from "@patina/operator";
@@ -31,7 +32,7 @@ export function addSwitch(program: Command): void {
     );
 }
 
-/** A router answers once its map is updated, which takes long with a million apps. */
+/** A router responds only after updating its in-memory index, which is slow with a million apps. */
 const TURN_TIMEOUT_MS = 120_000;
 
 async function list(options: CommonOptions): Promise<void> {

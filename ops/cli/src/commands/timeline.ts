@@ -1,4 +1,7 @@
-/** `patina timeline`: what has changed, from operations over outages to apps. */
+/**
+ * Implements `patina timeline`, which answers "what has changed recently?" during an incident. It prints one list that
+ * combines operators' actions, outages of regions and workers, and changes to apps.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { EXIT, messageOf } from "@patina/base";
 import { API, TIMELINE_PAGE } from "@patina/contract";
@@ -43,12 +46,15 @@ async function timeline(flags: Flags): Promise<void> {
   if (found.missing.length > 0) process.exitCode = EXIT.unreachable;
 }
 
-/** An outage of the routers is a time to ask, so the regions then answer for themselves. */
+/**
+ * Fetches the fleet's timeline from a router. The command must also work during a router outage, so it then queries
+ * each region and merges the results.
+ */
 async function ofFleet(fleet: Fleet, flags: Flags): Promise<Timeline> {
   const missing = (cluster: string, thrown: unknown): Partial<Timeline> => {
     if (!isUnreachable(thrown)) throw thrown;
     const lacks = [{ cluster, reason: messageOf(thrown) }];
-    // Routers that nobody has named may not exist, so they do not make the command fail.
+    // If no routers are known, the fleet may have none. That is reported as a gap, which does not fail the command.
     return agentsOfCluster(fleet, cluster).length === 0 && cluster === GLOBAL_CLUSTER
       ? { gaps: lacks }
       : { missing: lacks };
@@ -73,7 +79,9 @@ async function ofAgent(agent: PatinaClient, { since, limit }: Flags): Promise<Ti
 }
 
 function rowOf({ at, cluster, kind, action, subject, detail, outcome, by, user, reason }: TimelineEntry): unknown[] {
-  const colour = action === "down" ? pc.red : action === "return" ? pc.green : String;
+  let colour: (text: string) => string = String;
+  if (action === "down") colour = pc.red;
+  else if (action === "return") colour = pc.green;
   const details = [
     outcome !== undefined && outcome !== "done" && outcomeText(outcome),
     detail,

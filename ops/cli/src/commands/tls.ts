@@ -1,6 +1,8 @@
 /**
- * `patina tls ca|issue|client|show|rotate`: the certificates that make a node a member of a cluster, those of people, and the keys that encrypt
- * datagrams.
+ * Implements `patina tls ca|issue|client|show|rotate`, which manage certificates and keys by hand. Each cluster has a
+ * CA (an "authority" in the code), which signs member certificates for agents and client certificates for API users.
+ * The cluster also has a keyring, whose keys encrypt gossip datagrams and are numbered by epoch. These commands work
+ * only on local files.
  */
 import { isIP } from "node:net";
 import { LEVELS } from "@patina/api";
@@ -39,7 +41,10 @@ import { globalOption } from "./region-option.js";
 const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 const HOST_NAME = /^[a-z0-9*]([\w.-]{0,252}[\w])?$/i;
 const DAYS_MAX = 36_500;
-/** Shorter than a member's: agents keep no list of these, so a forgotten one has to end by itself. */
+/**
+ * Client certificates expire sooner than member certificates. Agents keep no list of them, so a forgotten one would
+ * never be revoked.
+ */
 const CLIENT_DAYS = 90;
 
 export function addTls(program: Command): void {

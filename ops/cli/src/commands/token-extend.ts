@@ -1,4 +1,8 @@
-/** `patina token extend`: moves the end of a token or a join token, so that nobody has to hand out a new secret. */
+/**
+ * Extends the lifetime of an API token or a join token, for `patina token extend`. The secret stays the same, so
+ * nothing has to be redistributed to clients or hosts. An operator who authenticates with a certificate also signs the
+ * extension.
+ */
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
@@ -9,7 +13,10 @@ import { systemNow } from "@patina/system";
 
 const TIMEOUT_MS = 3000;
 
-/** Any agent that has the token can extend it. */
+/**
+ * Makes the token valid for `seconds` from now. The request goes to an agent that has the token, so all agents are
+ * asked for their tokens first.
+ */
 export async function extendToken(
   fleet: Fleet,
   cluster: string,

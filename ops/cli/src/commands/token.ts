@@ -1,4 +1,8 @@
-/** `patina token create|list|extend|revoke`: tokens for people and programs. `patina callers`: who still has none. */
+/**
+ * Implements `patina token create|list|extend|revoke`, which manage a cluster's bearer tokens for the HTTP API. Each
+ * token grants one permission, which the flags and the API call a `right`. This file also implements `patina callers`,
+ * which shows the clients that still lack a suitable credential before an operator enforces access control.
+ */
 import { hashOf, idInToken, LEVELS, newTokenText } from "@patina/api";
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, durationMs } from "@patina/base";
@@ -73,7 +77,10 @@ async function create(options: CreateOptions): Promise<void> {
     note(pc.dim(`${made.id} may ${right} until ${made.expires}. This is the only time it is shown.`));
 }
 
-/** The agent gets only the token's hash. */
+/**
+ * Generates an `operate` token locally, and signs it with the operator's certificate. The agent receives only the
+ * token's hash, and never the secret.
+ */
 async function createSigned(
   client: PatinaClient,
   wanted: Arguments<typeof API.createToken>["body"],

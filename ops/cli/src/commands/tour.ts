@@ -1,6 +1,7 @@
 /**
- * `patina tour`: demonstrates Patina on a real fleet, from the first write to the restore of a lost region, and times each
- * step. Exits with 0 if every step succeeded.
+ * Implements `patina tour`, a self-checking demonstration. It starts a real fleet in a temporary directory, and runs it
+ * from the first write to the restore of a lost region, timing each step. Data is compared by digest, which is a hash
+ * of all rows in a replica. The command exits with 0 if every step succeeds.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

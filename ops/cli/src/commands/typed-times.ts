@@ -1,4 +1,8 @@
-/** The arguments that take a time. Each says what it has understood, since a wrong time zone would select other data. */
+/**
+ * Parses the options that take a time, such as `--since` and `--to`. Users can type an age, a local time, or a time
+ * pasted from another program. Unless the input is already in UTC, the parser prints how it was interpreted, because a
+ * wrong time zone would silently select the wrong data.
+ */
 import { asAppError, type ReadTime, readTime, TIME_FORMS } from "@patina/base";
 import { systemNow } from "@patina/system";
 import { InvalidArgumentError } from "commander";
@@ -10,24 +14,31 @@ export const TIME_HELP = "a time such as `10 minutes ago`, 14:32 or 2026-12-22T1
 const HALF_DAY_MS = 12 * 3_600_000;
 const IN_UTC = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 
-/** Unix milliseconds. */
+/** Parses a time into Unix milliseconds. */
 export function timeArgument(text: string): number {
   const time = understood(text);
   if (time === undefined) throw new InvalidArgumentError(`It is a time such as ${TIME_FORMS}.`);
   return time.atMs;
 }
 
-/** A time in UTC, so that a command means one moment however long it runs. An id or `latest` is returned as it is. */
+/**
+ * Parses a checkpoint selector. A time becomes an absolute UTC time, so that "10 minutes ago" does not drift while the
+ * command runs. Any other text, such as an id or `latest`, is returned unchanged.
+ */
 export function checkpointArgument(text: string): string {
   const aheadMs = /^\d\d?:/.test(text) ? (read(`today ${text}`)?.atMs ?? 0) - systemNow().wallMs : 0;
-  // A time of another zone that is ahead would otherwise go back almost a day.
+  // A clock time that is still ahead today would be read as yesterday. A user who types 15:00 at 14:10 probably means
+  // another time zone, and must not get a checkpoint that is almost a day old.
   if (aheadMs > 0 && aheadMs < HALF_DAY_MS)
     throw new InvalidArgumentError(`It has not come yet today. Write "yesterday ${text}", or add its time zone.`);
   const time = understood(text);
   return time === undefined ? text : new Date(time.atMs).toISOString();
 }
 
-/** For an agent, whose clock decides what an age means, and which judges a text that is no time. */
+/**
+ * Parses a time for a request to an agent. An age stays relative, so that the agent's clock applies. Unrecognised text
+ * is passed on for the agent to validate.
+ */
 export function timeParameter(text: string): string {
   const time = understood(text);
   if (time === undefined) return text;

@@ -1,4 +1,8 @@
-/** `patina ui`: serves the web page on this host, and adds the user's credential to its requests. */
+/**
+ * Implements `patina ui`, which makes the dashboard available in the user's browser. It runs a small proxy on the
+ * loopback address, which forwards the dashboard's requests to an agent and adds the user's credential. The browser
+ * therefore needs no certificate or token of its own.
+ */
 import { once } from "node:events";
 import { problemResponse, serveApi } from "@patina/api";
 import { authorizedFetch } from "@patina/api/client";
@@ -15,7 +19,7 @@ import { type CommonOptions, fleetToRead, withCommon } from "./options.js";
 
 const HOST = "127.0.0.1";
 const TIMEOUT_MS = 25_000;
-/** The page's own requests. The user may have more rights than the page needs. */
+/** Only the dashboard's paths are forwarded, because the user's credential may allow more than the dashboard needs. */
 const OF_PAGE = /^\/(ui|v1\/(overview|apps|regions|timeline))(\/|$)/;
 const PASSED_ON = ["content-type", "content-security-policy", "x-content-type-options"];
 
@@ -31,10 +35,11 @@ async function ui(options: CommonOptions & { readonly port: string }): Promise<v
     throw new AppError("bad-request", `--port ${options.port}: not a number from 0 to 65535`);
   const fleet = await fleetToRead(options);
   let agent = await findFleetAgent(fleet);
-  // A missing right, or an agent without the page, is reported here, and not in the browser.
+  // These requests report a missing permission or a disabled dashboard in the terminal, before the user opens a
+  // browser.
   await agent.call(API.getFleet);
   await agent.text("/ui/");
-  // Other users of this host, and pages of other sites, reach the port too. They lack the key.
+  // Other local users and other websites can also reach the port, so every request must carry this random key.
   const key = Buffer.from(newKey()).toString("base64url");
   const app = new Hono().onError((thrown) => problemResponse(thrown));
   app.get("*", async (c) => {

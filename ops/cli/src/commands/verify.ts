@@ -1,7 +1,11 @@
 /**
- * `patina verify`: checks that all agents of a cluster hold the same data and that the index matches the regions, and names the
- * table and bucket of each difference. It also names moves between regions that were left open. `--scrub` makes every agent recompute its digests from its rows; `--repair` also repairs
- * what differs.
+ * Implements `patina verify`, which checks that all agents of each cluster hold the same data, that the global index
+ * matches the regions, and that no machine move between regions is unfinished. Replicas are compared by digest, which
+ * is a sum of row hashes. Each table's rows are divided into buckets with their own digests, so a difference is
+ * reported by table and bucket.
+ *
+ * `--scrub` makes every agent recompute its digests from its rows, and `--repair` also fixes the buckets that do not
+ * match.
  */
 import { PatinaClient } from "@patina/api/client";
 import { messageOf, EXIT, printable } from "@patina/base";
@@ -45,9 +49,9 @@ interface VerifyFlags extends CommonOptions {
 interface ClusterCheck {
   readonly cluster: string;
   readonly equal: boolean;
-  /** The digests at one moment. While a cluster is written to, they may differ though its copies are equal. */
+  /** Each agent's digest when first read. During writes, these may differ even though replication is working. */
   readonly agents: readonly AgentDigest[];
-  /** Undefined if all agents that answer have equal copies. */
+  /** Undefined if all responding agents have equal replicas. */
   readonly differences: Differences | undefined;
   readonly scrubs: readonly AgentScrub[] | undefined;
 }
@@ -59,10 +63,10 @@ interface AgentScrub {
   readonly error?: string;
 }
 
-/** Longer than the hold-down of a removed app. */
+/** The default for `--within`. It exceeds the time for which a region delays removing an app from the index. */
 const SETTLE_S = 8;
 const SCRUB_TIMEOUT_MS = 600_000;
-/** Differing buckets shown in a table. JSON has all of them. */
+/** The maximum number of differing buckets in text output. JSON output has all of them. */
 const SHOWN_MAX = 10;
 const REMEDY =
   "--repair fixes rows that another program changed in the file. Rebuild an agent that still differs: ops/runbooks/lost-node.md";
@@ -125,7 +129,10 @@ async function verify(options: VerifyFlags): Promise<void> {
   process.exitCode = exitStatusOf(clusters, index, moves);
 }
 
-/** The first digests differed only because writes were being replicated, so they would contradict the verdict. */
+/**
+ * Whether the digests differed only because writes were still replicating. They are then hidden, since they would seem
+ * to contradict the verdict "equal".
+ */
 function isChanging({ agents, differences }: ClusterCheck): boolean {
   return differences === undefined && new Set(agents.flatMap(({ digest }) => digest ?? [])).size > 1;
 }
@@ -134,7 +141,10 @@ function changingText(cluster: string): string {
   return `${cluster}: writes arrived during the check, so there is no single digest. No difference between the replicas persisted.\n`;
 }
 
-/** Undefined in a standalone fleet, which has no index, and if no router answers, which the line of the global tier reports. */
+/**
+ * Checks the index. Returns undefined for a standalone fleet, which has no index, or if no router responds, which the
+ * global tier's rows already show.
+ */
 async function indexOf(fleet: Fleet, { within }: VerifyFlags): Promise<IndexCheck | undefined> {
   try {
     const { kind, agents, what } = await knowingAll(fleet);
@@ -156,6 +166,7 @@ async function check(cluster: string, agents: readonly FleetAgent[], options: Ve
   const isSettled = answers.length === 0 || isEqual(answers);
   const found = isSettled ? undefined : await lastingDifferences(answering, options.within * 1000);
   const differences = found?.buckets.length === 0 ? undefined : found;
+  // A host that an operator has removed is not expected to respond, and is left out of the result.
   const namesakes = answering.length === agents.length ? new Namesakes() : await Namesakes.at(answering);
   const isExpected = agents.map((it) => answering.includes(it) || !namesakes.isRemoved(it.api));
   const expected = <T>(all: readonly T[]): T[] => all.filter((_, i) => isExpected[i]);
@@ -163,7 +174,9 @@ async function check(cluster: string, agents: readonly FleetAgent[], options: Ve
   return { cluster, equal, agents: expected(digests), differences, scrubs: scrubs && expected(scrubs) };
 }
 
-/** With `--repair`, repairs every finding and returns those that a second scrub still has. */
+/**
+ * Scrubs every agent. With `--repair`, also repairs the findings, and returns those that remain after a second scrub.
+ */
 async function scrubAll(agents: readonly FleetAgent[], { repair }: VerifyFlags): Promise<AgentScrub[]> {
   const scrubs = await Promise.all(agents.map(scrub));
   if (repair !== true) return scrubs;

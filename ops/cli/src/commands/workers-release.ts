@@ -1,4 +1,8 @@
-/** `patina workers release`: removes the lease of a user's scheduler. */
+/**
+ * Implements `patina workers release`, which removes a lease that a user's own scheduler holds on a worker. The
+ * scheduler keeps renewing the lease, and its machines count as unhealthy if the lease expires. Releasing the lease
+ * ends that monitoring without deleting any rows.
+ */
 import { AppError, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import { WORKER_SOURCES } from "@patina/endpoints";

@@ -1,4 +1,8 @@
-/** `patina workers remove`: the one command that ends a host. It evicts the host, deletes its rows, and with `--revoke` shuts it out for good. */
+/**
+ * Implements `patina workers remove`, which takes workers or routers out of the fleet. It evicts each host, so that its
+ * cluster stops waiting for it, and deletes the worker's rows. With `--revoke`, it also permanently revokes the host's
+ * certificate, and removes the host from the operator's fleet directory.
+ */
 import { AppError, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { findFleetAgent, type Fleet, waitUntil } from "@patina/operator";
@@ -24,7 +28,10 @@ type Flags = CommonOptions &
 type Removed = Answer<typeof API.removeWorker> | { readonly region: string; readonly worker: string; readonly rows: 0 };
 
 const REMOVE_TIMEOUT_MS = 120_000;
-/** Members drop a revoked host at once, and declare it dead within half a minute. */
+/**
+ * How long to wait until a revoked host is no longer alive in gossip. Members disconnect it immediately, and declare it
+ * dead within half a minute.
+ */
 const SHUT_OUT_WITHIN_MS = 60_000;
 
 export function addRemove(command: Command): void {
@@ -44,7 +51,7 @@ export function addRemove(command: Command): void {
     .action(remove);
 }
 
-/** Finds all hosts first, so that a typo removes none. */
+/** Looks up all hosts before removing any, so that a typo in one name changes nothing. */
 async function remove(names: readonly string[], flags: Flags): Promise<void> {
   const fleet = await fleetOf(flags);
   const dir = flags.revoke === true ? await directoryOf(fleet, flags.dir) : undefined;
@@ -79,7 +86,10 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
     note(pc.dim("Its certificate stays valid. If the host is gone for good, run this again with --revoke."));
 }
 
-/** An app without rows is no longer reported as down, so a person hears of it here. A script does not wait for the routers. */
+/**
+ * Warns of apps that would lose their last healthy machine, because an app without rows is no longer reported as down
+ * afterwards. The check runs only on a terminal or in a dry run, so that scripts do not wait for the routers.
+ */
 async function lastMachinesOf(fleet: Fleet, host: Host, flags: Flags): Promise<string[]> {
   const { name: worker, cluster: region, client, machines = 0 } = host;
   const isRead = flags.dryRun === true || isOnTerminal();

@@ -1,4 +1,9 @@
-/** `patina workers`: lists, drains, resumes and removes workers. */
+/**
+ * Defines the `patina workers` command group, and implements `list`, `drain`, `resume` and `auto-remove`. A drain takes
+ * a worker's machines out of all endpoint lists, and a resume puts them back. With `--self`, a host does this for
+ * itself at shutdown and boot. In a worker's state, `out` is the reason why its machines get no traffic, or null if
+ * they do.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, durationMs, ERRORS, EXIT, printable } from "@patina/base";
@@ -29,7 +34,10 @@ interface Flags extends CommonOptions {
 type DrainFlags = Flags & WaitFlags & EffectFlags;
 type WorkerState = Answer<typeof API.getWorker>;
 
-/** After a boot the agent may first have to catch up, or to restore its region. */
+/**
+ * How long `resume --self` waits for the local agent. After a boot, the agent may first have to catch up or restore its
+ * region.
+ */
 const AGENT_UP_WITHIN_MS = 120_000;
 const [AWAY_MS_MIN, AWAY_MS_MAX] = [60_000, 365 * 86_400_000];
 const RETRY_AFTER_MS = 500;
@@ -122,7 +130,8 @@ async function drain(name: string | undefined, options: DrainFlags): Promise<voi
 
 async function drainSelf(options: DrainFlags): Promise<void> {
   const own = await ownAgent(options);
-  // A host that shuts down has no time to spare, and nobody who could cancel.
+  // The effect is checked only for a person. A host that is shutting down has no time to spare, and nobody is there to
+  // cancel.
   if (options.dryRun === true || isOnTerminal()) {
     const { self: name = "" } = await own.call(API.listWorkers);
     const { region, worker, apps = [] } = await own.call(API.getWorker, { path: { name }, query: { apps: true } });
@@ -171,7 +180,7 @@ async function autoRemove(region: string, time: string, options: CommonOptions):
   print(options.output, state, () => `${region} ${what}\n`);
 }
 
-/** Undefined for this host. */
+/** Returns the worker's name, or undefined for `--self`. Throws unless exactly one of the two is given. */
 function nameOrSelf(name: string | undefined, { self = false }: Flags): string | undefined {
   if (self === (name === undefined) && name !== "") return name;
   throw new AppError("bad-request", "the command needs either a worker's name or --self", {
@@ -183,6 +192,6 @@ async function ownAgent({ agent }: Flags): Promise<PatinaClient> {
   useCaller({ regions: {}, global: [] }, process.env);
   const client = new PatinaClient(agent ?? localAgent());
   const { cluster = "" } = await client.call(API.getLiveness);
-  learnApi(client.url, cluster); // Chooses the credential.
+  learnApi(client.url, cluster); // The cluster determines which credential is sent.
   return client;
 }

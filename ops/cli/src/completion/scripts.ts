@@ -1,9 +1,16 @@
-/** Writes the completion scripts. Each script has all words in it, so that a key press does not wait for Node to start. */
+/**
+ * Generates the bash, zsh and fish scripts that `patina completion` prints. Each script embeds the full table of
+ * completions from `words.ts`, so that pressing Tab does not have to start Node. The script walks the typed words to
+ * find the current subcommand, flag or argument position, and looks that up in the table.
+ */
 import type { Words } from "./words.js";
 
 export const SCRIPTS = { bash, zsh, fish } as const;
 
-/** For bash and zsh. `_patina_offer` takes the typed words without the first, and sets `offered` for the last. */
+/**
+ * The functions that bash and zsh share. `_patina_offer` takes the words typed after `patina`, and sets `offered` to
+ * the completions for the last word.
+ */
 function sharedFunctions(words: Words): string {
   const cases = [...words].map(([key, offered]) => `    '${key}') offered='${offered.join(" ")}' ;;`);
   return `_patina_words() {

@@ -1,13 +1,16 @@
-/** Lists the words that a shell may offer at each place of the command line. */
+/**
+ * Builds the table of tab completions from the CLI's command definitions. It lists the words that a shell can offer at
+ * each position of the command line, and `scripts.ts` embeds it in the completion scripts.
+ */
 import type { Command, Option } from "commander";
 import { commandsIn, listedIn, pathOf } from "../help/command-tree.js";
 
 /**
- * The keys are a command's path with one more word:
+ * The completions for each position. A key is a command's path followed by one more word:
  *
- *   patina apps -              its flags. Every command has this key
- *   patina apps 0              its subcommands, or the choices of the argument at this place
- *   patina status --output     the choices of a flag that takes a value. Without any, the shell offers files
+ *   patina apps -              the command's flags. Every command has this key.
+ *   patina apps 0              its subcommands, or the choices for the argument at this position
+ *   patina status --output     the choices for a flag that takes a value. If there are none, the shell offers files.
  */
 export type Words = ReadonlyMap<string, readonly string[]>;
 
@@ -27,7 +30,7 @@ export function wordsOf(program: Command): Words {
   return words;
 }
 
-/** A subcommand also takes the flags of its parent, as `members evict` does. */
+/** Returns a command's options. A subcommand without any of its own uses its parent's. */
 function optionsOf({ options, parent }: Command): readonly Option[] {
   return options.length === 0 && parent?.parent ? parent.options : options;
 }

@@ -1,4 +1,8 @@
-/** What the operator's own files show of a fleet, so that a command can tell whether a checkpoint store is this fleet's. */
+/**
+ * Identifies the operator's fleet to a checkpoint store. Before a command changes a store, it checks that the
+ * checkpoints there belong to this fleet and not to another one. The evidence, called a claimant, consists of the
+ * fingerprints of the cluster's CAs and the ids of its nodes. This file collects both from the operator's local files.
+ */
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -8,12 +12,14 @@ import { fingerprintsOf, memberNameOf } from "@patina/security";
 import { decodePem } from "@patina/system";
 
 export function operatorClaimant(fleet: Fleet, cluster: string): Claimant {
-  // The fleet of `npm start` has its authority beside its agents' directories. PATINA_IDENTITY may then be meant for another fleet.
+  // The local fleet of `npm start` keeps its CA beside its agents' directories. PATINA_IDENTITY is ignored for it,
+  // because it may be meant for another fleet.
   const nodeDir = agentsOfCluster(fleet, cluster)[0]?.node_dir;
   if (nodeDir !== undefined) return { authorities: authoritiesIn(join(nodeDir, "../../authority/ca.crt")), nodes: [] };
   const identity = fleet.identity ?? process.env["PATINA_IDENTITY"];
   if (identity === undefined) return { authorities: [], nodes: [] };
-  // In the directory of `patina fleet`, certificates stay when their hosts are removed.
+  // If the identity is inside a fleet directory, the member certificates there give the node ids, which can include
+  // removed hosts.
   const members = join(dirname(identity), "members", cluster);
   const certificates = existsSync(members) ? readdirSync(members).map((name) => join(members, name, "member.crt")) : [];
   const nodes = certificates
@@ -22,7 +28,7 @@ export function operatorClaimant(fleet: Fleet, cluster: string): Claimant {
   return { authorities: authoritiesIn(join(identity, `${cluster}.ca.crt`)), nodes };
 }
 
-/** None if the file does not exist. */
+/** Returns the fingerprints of the CA certificates in a PEM file, or an empty list if the file does not exist. */
 export function authoritiesIn(path: string): string[] {
   return existsSync(path) ? fingerprintsOf(decodePem(readFileSync(path), path)) : [];
 }

@@ -1,4 +1,8 @@
-/** Named fleets of a person, in a file of the home directory. One of them is the present one. */
+/**
+ * Reads and writes the user's contexts, which are stored in `~/.config/patina/contexts.json`. As in kubectl, a context
+ * is a saved name for a fleet. `patina context` edits them, and other commands use the current one when no fleet is
+ * specified.
+ */
 import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -8,7 +12,7 @@ import { z } from "zod";
 
 const contextsSchema = z.object({
   current: z.string().optional(),
-  /** By name, the URL of any agent. */
+  /** Maps each context's name to the URL of any agent of its fleet. */
   contexts: z.record(z.string(), z.url({ protocol: /^https?$/ })),
 });
 
@@ -42,8 +46,8 @@ export function writeContexts(contexts: Contexts): void {
 }
 
 /**
- * The URL of PATINA_CONTEXT, or else of the chosen context, unless only the environment counts. Throws `fleet-unknown` for a name that does
- * not exist.
+ * Returns the URL of the context that PATINA_CONTEXT names. Without that variable, uses the current context, unless
+ * `ignoresCurrent` is set. Throws `fleet-unknown` if the context does not exist.
  */
 export function contextUrl(isFromEnvironment: boolean): string | undefined {
   const { current, contexts } = readContexts();

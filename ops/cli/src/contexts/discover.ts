@@ -1,6 +1,8 @@
 /**
- * Finds all agents of a fleet from one of them: the members of its cluster, the global agents, and through them every region. Agents and
- * regions that are down belong to the fleet, too: `status` has to name them, and `region restore` works on them.
+ * Discovers all agents of a fleet from the URL of any one of them, for `--addr` and contexts. That agent lists its own
+ * cluster and the routers, and the routers list every region. Agents and regions that are down are included too,
+ * because `status` has to report them and `region restore` works on them. Each result is saved, and the next discovery
+ * uses this remembered fleet for clusters that do not respond.
  */
 import { isDeepStrictEqual } from "node:util";
 import { expectName, PatinaClient, reachThrough } from "@patina/api/client";
@@ -21,9 +23,12 @@ import { rememberedFileOf, rememberedFleet, rememberFleet } from "./remembered-f
 import { namesBehind } from "./tunnel-names.js";
 
 const TIMEOUT_MS = 3000;
-/** Without a remembered fleet there is no other agent to turn to, so a busy one gets longer. */
+/** Without a remembered fleet there is no other agent to try, so a busy agent is given more time. */
 const ONLY_AGENT_TIMEOUT_MS = 10_000;
-/** Agents of a cluster that are asked for its members. If all of them are silent, the cluster counts as down. */
+/**
+ * The maximum number of agents that are asked for a cluster's members. If none of them responds, the cluster counts as
+ * down.
+ */
 const ASKED_MAX = 5;
 
 type Member = MembersDocument["self"];
@@ -34,17 +39,17 @@ interface Cluster {
   readonly name: string;
   readonly up: readonly FleetAgent[];
   readonly down: readonly FleetAgent[];
-  /** By node, the names of members that the cluster waits for, but whose address the answering agent does not know. */
+  /** The members whose address the responding agent does not know, as a map from node id to name. */
   readonly unheard?: ReadonlyMap<string, string>;
   readonly store: string | undefined;
   readonly routers: readonly string[];
-  /** The agent that answered; undefined if none did. */
+  /** The URL of the agent that responded, if any did. */
   readonly answered: string | undefined;
   readonly self?: Member;
   readonly isStandalone?: boolean;
 }
 
-/** Throws the agent's error, and `agent-unreachable` if it does not answer and never has. */
+/** Throws if the agent rejects the request, or if it is unreachable and no fleet is remembered for its URL. */
 export async function discoverFleet(url: string): Promise<Fleet> {
   const api = url.replace(/\/$/, "");
   const before = rememberedFleet(api);
@@ -60,6 +65,7 @@ export async function discoverFleet(url: string): Promise<Fleet> {
       hint === undefined ? {} : { hint },
     );
   });
+  // `onlyAgentAt` returns a whole fleet rather than a cluster.
   if (first !== undefined && "regions" in first) return first;
   if (first?.isStandalone === true && before !== undefined && before.global.length > 0)
     note(
@@ -71,7 +77,7 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   return fleet;
 }
 
-/** The fleet as the agents behind these local sockets know it. Throws the first agent's error if none answers. */
+/** Discovers the fleet through the sockets of this host's agents. Throws the first agent's error if none responds. */
 export async function discoverThrough(sockets: readonly string[]): Promise<Fleet> {
   useOnlySockets();
   const outcomes = await Promise.allSettled(
@@ -86,13 +92,16 @@ export async function discoverThrough(sockets: readonly string[]): Promise<Fleet
   return { regions, global };
 }
 
-/** A fleet that had no routers may have some by now. If the given worker is down, only its peers can tell. */
+/**
+ * If the remembered fleet had no routers, queries the peers of the unreachable worker. Only they can report routers
+ * that have been added since.
+ */
 async function regionWithoutRouters(before: Fleet): Promise<Cluster | undefined> {
   const [region] = Object.keys(before.regions);
   return region === undefined || before.global.length > 0 ? undefined : findCluster(region, [], before);
 }
 
-/** Completes the clusters that have been asked already. */
+/** Starts from the clusters that have already been queried, and discovers the rest of the fleet. */
 async function fleetAround(asked: readonly Cluster[], before: Fleet | undefined, timeoutMs: number): Promise<Fleet> {
   const [first] = asked;
   const find = async (name: string, apis: readonly string[]): Promise<Cluster> =>
@@ -113,7 +122,8 @@ async function fleetAround(asked: readonly Cluster[], before: Fleet | undefined,
     store === undefined ? [] : [[name, store] as const],
   );
   const checkpoints = first?.store ?? stores[0]?.[1];
-  // A host that came back as a new node, or in another region, has the address of its dead predecessor.
+  // A host that rejoined as a new node, or in another region, has the same address as its dead predecessor. Only the
+  // running agent is listed.
   const taken = new Set([global, ...regions].flatMap(({ up }) => up.map((agent) => agent.api)));
   const agentsIn = ({ up, down }: Cluster): FleetAgent[] => [...up, ...down.filter((agent) => !taken.has(agent.api))];
   return {
@@ -126,21 +136,28 @@ async function fleetAround(asked: readonly Cluster[], before: Fleet | undefined,
   };
 }
 
+/**
+ * For each cluster that is down, lists the stores that running clusters use, since the fleet may have moved to one of
+ * them.
+ */
 function successorsIn(clusters: readonly Cluster[]): NonNullable<Fleet["successors"]> {
   const inUse = new Set(clusters.flatMap(({ answered, store }) => (answered === undefined ? [] : (store ?? []))));
   const down = clusters.filter(({ answered }) => answered === undefined);
   return Object.fromEntries(down.map(({ name }) => [name, [...inUse].map((store) => ({ store, keyFile: undefined }))]));
 }
 
-/** An agent behind a tunnel or a published port advertises an address that leads nowhere from here, or elsewhere. The given one then serves. */
+/**
+ * Queries the URL that the user gave. Behind a tunnel or a published port, the address that the agent advertises is
+ * unreachable from here, or leads to another node. Later requests then keep using the given URL.
+ */
 async function clusterOfGiven(api: string, timeoutMs: number): Promise<Cluster> {
   const cluster = await clusterBehind(api, timeoutMs);
   const { nodeId, meta } = must(cluster.self, "the agent that has answered");
-  // The given address may be a load balancer's, so the agent's own comes first.
+  // The advertised address is preferred if it works, because the given URL may be a load balancer.
   return meta.api === api || (await nodeAt(meta.api)) === nodeId ? cluster : enteredAt(cluster, api);
 }
 
-/** Sends all requests for the agent that has answered to `api`. */
+/** Routes all later requests for the responding agent through `api`. */
 function enteredAt(cluster: Cluster, api: string): Cluster {
   const { meta } = must(cluster.self, "the agent that has answered");
   reachThrough(meta.api, api);
@@ -149,6 +166,10 @@ function enteredAt(cluster: Cluster, api: string): Cluster {
   return { ...cluster, up: [...own, ...cluster.up.filter((it) => it.api !== meta.api)] };
 }
 
+/**
+ * Queries an agent. A tunnel's address is not in the agent's certificate, so after a name mismatch this retries with
+ * the certificate's own names.
+ */
 async function clusterBehind(api: string, timeoutMs: number): Promise<Cluster> {
   const isOfName = (thrown: unknown): boolean =>
     asAppError(thrown).code === "credential-refused" || messageOf(thrown).includes("altnames");
@@ -170,8 +191,9 @@ async function clusterBehind(api: string, timeoutMs: number): Promise<Cluster> {
 }
 
 /**
- * A host that has gone to another region is still remembered under its old one, whose credential its certificate does not get. An
- * address that two regions publish stays as it is, until the old region's next heartbeat.
+ * Records which region each published address belongs to. Otherwise a host that has changed region would still be
+ * remembered under its old one, and requests to it would select the wrong credential. An address that two regions
+ * publish is left unchanged until the old region's next heartbeat.
  */
 function learnPublished(regions: ReadonlyMap<string, readonly string[]>): void {
   const published = [...regions.values()].flat();
@@ -179,7 +201,10 @@ function learnPublished(regions: ReadonlyMap<string, readonly string[]>): void {
     for (const api of apis) if (published.indexOf(api) === published.lastIndexOf(api)) learnApi(api, region);
 }
 
-/** A token that may only resolve apps, or touch some, finds no other agent. The command then works at this one. */
+/**
+ * Returns a fleet with only this agent, for a token that may not list members, such as one that is limited to lookups
+ * or to certain apps.
+ */
 async function onlyAgentAt(api: string): Promise<Fleet> {
   const { cluster = "" } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getLiveness);
   const agents = [{ name: new URL(api).host, api }];
@@ -190,7 +215,10 @@ function knownIn(before: Fleet | undefined, name: string): readonly FleetAgent[]
   return (name === GLOBAL_CLUSTER ? before?.global : before?.regions[name]) ?? [];
 }
 
-/** Agents that began a generation while cut off from each other lack each other's addresses. The published and remembered ones fill the gap. */
+/**
+ * Finds the members whose address the responding agent does not know, by probing published and remembered addresses.
+ * Agents lack each other's addresses if they restarted from a restore during a network partition.
+ */
 async function withUnheard(cluster: Cluster, apis: readonly string[], known: readonly FleetAgent[]): Promise<Cluster> {
   const missing = new Map(cluster.unheard);
   if (missing.size === 0) return cluster;
@@ -217,18 +245,20 @@ async function nodeAt(api: string): Promise<string | undefined> {
   try {
     return (await membersAt(api, TIMEOUT_MS, {})).self.nodeId;
   } catch {
-    return undefined; // The command meets the same error, and reports it, if it needs this agent.
+    return undefined; // If the command needs this agent, it will hit the same error and report it.
   }
 }
 
 async function membersAt(api: string, timeoutMs: number, options: { signal?: AbortSignal }): Promise<MembersDocument> {
   const client = new PatinaClient(api, { timeoutMs });
   const { cluster } = await client.call(API.getLiveness, options);
-  if (cluster !== undefined) learnApi(api, cluster); // Chooses the credential.
+  if (cluster !== undefined) learnApi(api, cluster); // The cluster determines which credential is sent.
   return client.call(API.listMembers, options);
 }
 
-/** A cluster as the first agent that answers knows it, or else as it was last seen. */
+/**
+ * Returns a cluster as the first responding agent sees it. If none responds, its last known agents are listed as down.
+ */
 async function findCluster(name: string, apis: readonly string[], before: Fleet | undefined): Promise<Cluster> {
   const known = knownIn(before, name);
   const answered = new AbortController();
@@ -240,7 +270,7 @@ async function findCluster(name: string, apis: readonly string[], before: Fleet 
   try {
     return await Promise.any(asked);
   } catch {
-    // The command meets the same errors, and reports them, if it needs this cluster.
+    // If the command needs this cluster, it will hit the same errors and report them.
     const down = known.length > 0 ? known : apis.map((api) => ({ name: new URL(api).host, api }));
     return { name, up: [], down, store: before?.checkpoints_by_cluster?.[name], routers: [], answered: undefined };
   } finally {
@@ -278,7 +308,7 @@ async function clusterAt(api: string, timeoutMs: number, signal?: AbortSignal): 
   };
 }
 
-/** The agents that each region has published; undefined while the global tier is down. */
+/** Returns the agent URLs that each region has published, or undefined if the global tier is down. */
 async function regionsAt(
   { answered }: Cluster,
   timeoutMs: number,

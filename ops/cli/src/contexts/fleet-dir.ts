@@ -1,10 +1,17 @@
-/** Finds the directory of `patina fleet init` for a command that works on a running fleet. */
+/**
+ * Opens the operator's fleet directory, which `patina fleet init` created, for a command that works on a running fleet.
+ * For example, `patina workers remove --revoke` also removes the host from that directory.
+ */
 import type { Fleet } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 
-/** Undefined if there is none, or if it is another fleet's: staging and production often have the same names. */
+/**
+ * Returns undefined if the directory does not exist or belongs to another fleet. Fleets are matched by their agents'
+ * URLs, because staging and production often use the same names.
+ */
 export async function directoryOf({ regions, global }: Fleet, dir: string): Promise<FleetDir | undefined> {
-  const { apiOf, FleetDir: Directory } = await import("@patina/provisioning"); // Large, and most commands do without it.
+  // This large package is loaded on demand, because most commands do not need it.
+  const { apiOf, FleetDir: Directory } = await import("@patina/provisioning");
   const found = new Directory(dir);
   if (found.isNew) return undefined;
   const apis = new Set([...Object.values(regions).flat(), ...global].map(({ api }) => api));

@@ -1,4 +1,8 @@
-/** Reads a fleet from files: a list of its agents, or the directory of `patina fleet init`. Neither needs a running agent. */
+/**
+ * Loads a fleet's description from disk for `--fleet`, without contacting any agent. The path can be a file that lists
+ * the agents, or the fleet directory that `patina fleet init` created. For a fleet that was discovered over the
+ * network, this file adds the checkpoint key and store from that directory.
+ */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { type Fleet, isSameStore, readFleet } from "@patina/operator";
@@ -6,20 +10,25 @@ import type { StoreLocation } from "@patina/backup";
 import { readJsonFile } from "@patina/system";
 import { directoryOf } from "./fleet-dir.js";
 
-/** Without `path`: the fleet of `npm start`. Throws like `readFleet`. */
+/** Without `path`, reads the local fleet of `npm start`. Throws the same errors as `readFleet`. */
 export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
   if (path === undefined) return readFleet();
   const file = statSync(path, { throwIfNoEntry: false })?.isDirectory() === true ? join(path, "fleet.json") : path;
+  // Both formats can be named `fleet.json`, but only a fleet directory's file has the key `machines`.
   const isPlan =
     basename(file) === "fleet.json" &&
     existsSync(file) &&
     "machines" in Object(readJsonFile(file, { code: "config-invalid" }));
   if (!isPlan) return readFleet(file);
-  const { FleetDir } = await import("@patina/provisioning"); // Large, and most commands do without it.
+  // This large package is loaded on demand, because most commands do not need it.
+  const { FleetDir } = await import("@patina/provisioning");
   return new FleetDir(dirname(file)).agents();
 }
 
-/** The store and its key in the fleet's directory that has these certificates, if that is the directory of this running fleet. */
+/**
+ * If the user's certificate directory `identity` is inside this fleet's directory, returns the checkpoint store and key
+ * file found there.
+ */
 export async function storeBeside(identity: string | undefined, fleet: Fleet): Promise<StoreLocation | undefined> {
   if (identity === undefined) return undefined;
   const [key, plan] = [join(identity, "../checkpoint-key.json"), join(identity, "../fleet.json")];
@@ -32,7 +41,10 @@ export async function storeBeside(identity: string | undefined, fleet: Fleet): P
   return isOwn ? { store, keyFile } : undefined;
 }
 
-/** Adds to a discovered fleet what its agents do not tell: the key, and the store of its directory. `givenKey` comes first. */
+/**
+ * Adds the checkpoint key to a discovered fleet, since agents do not reveal it. `givenKey` overrides the directory's
+ * key. The directory's store is also added to `successors`, the stores to which a cluster that is down may have moved.
+ */
 export function withStoreOf(directory: StoreLocation | undefined, fleet: Fleet, givenKey: string | undefined): Fleet {
   const keyOf = (store: string | undefined): string | undefined =>
     givenKey ?? (isSameStore(store, directory?.store) ? directory?.keyFile : undefined);

@@ -1,4 +1,8 @@
-/** The last way to find a fleet: through the sockets of this host's own agents. Manual: ops/guide/operate/monitoring.md#on-a-host. */
+/**
+ * Finds the fleet through the Unix sockets of the agents on this host. Read-only commands use this when no fleet is
+ * specified, so that root can run `patina status` on any agent's host without credentials. See
+ * ops/guide/operate/monitoring.md#on-a-host.
+ */
 import { AppError, asAppError } from "@patina/base";
 import { entrancesOf, type Fleet, GLOBAL_CLUSTER, noFleetAt, noteEntrance } from "@patina/operator";
 import { note } from "../output.js";
@@ -27,11 +31,12 @@ export async function fleetOfHost(): Promise<Fleet> {
   return fleet;
 }
 
-/** For a command that may not use the sockets. */
+/** Returns the error for a command that found no fleet, and is not allowed to use the local sockets. */
 export function notThroughSockets(): AppError {
   return onAgentHost(ONLY_READING);
 }
 
+/** Returns a `fleet-unknown` error. The given hint replaces the usual one only on a host that has agents. */
 function onAgentHost(hint: string): AppError {
   const unnamed = noFleetAt();
   return isAgentHost() ? new AppError(unnamed.code, unnamed.message, { hint }) : unnamed;

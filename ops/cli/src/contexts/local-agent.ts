@@ -1,11 +1,18 @@
-/** Finds the agents of the host on which a command runs: a worker, a router, or both. */
+/**
+ * Finds the agents on the host where the command is running, which can be a worker, a router or both. Each agent has a
+ * Unix socket at `DATA_DIR/CLUSTER/api.sock`. Commands such as `patina register` use it so that they need no address or
+ * credential.
+ */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER, hasLocalFleet, readFleet } from "@patina/operator";
 import { USUAL } from "@patina/provisioning";
 
-/** The worker's agent, never a router. It is never that of a context either, which may be another worker's. */
+/**
+ * Returns the URL of this host's worker, or else of the first worker of the `npm start` fleet. The user's context is
+ * never used, because it may point at another worker.
+ */
 export function localAgent(): string {
   const [socket, ...others] = localSockets().filter(({ cluster }) => cluster !== GLOBAL_CLUSTER);
   if (socket !== undefined && others.length === 0) return socket.url;
@@ -29,7 +36,7 @@ export function localSockets(): { readonly cluster: string; readonly url: string
   });
 }
 
-/** Undefined if this user may not list them. */
+/** Lists the clusters that have data on this host. Returns undefined if this user may not read the data directory. */
 function localClusters(): string[] | undefined {
   try {
     return readdirSync(dataDir());
@@ -38,7 +45,7 @@ function localClusters(): string[] | undefined {
   }
 }
 
-/** The variable is for hosts that have joined with `--data`. */
+/** PATINA_DATA_DIR is needed on hosts that joined with a custom `--data` directory. */
 function dataDir(): string {
   return process.env["PATINA_DATA_DIR"] ?? USUAL.data;
 }

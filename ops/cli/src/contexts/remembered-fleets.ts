@@ -1,4 +1,8 @@
-/** Keeps the last fleet that each address led to, so that commands work while that agent, or the whole global tier, is down. */
+/**
+ * Caches the result of fleet discovery in the user's configuration directory, with one file for each agent URL that
+ * discovery started from. The cached list of agents keeps commands working while that agent, or the whole global tier,
+ * is down.
+ */
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { type Fleet, readFleet } from "@patina/operator";

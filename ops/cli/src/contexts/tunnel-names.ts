@@ -1,4 +1,8 @@
-/** Finds out which agent is behind a tunnel or a published port, whose address is in no certificate. */
+/**
+ * Identifies the agent behind an SSH tunnel or a published port. A URL such as `https://localhost:9000` does not match
+ * the agent's certificate, so the first request fails. This file reads the host names from that certificate, and fleet
+ * discovery then retries with each as the expected name.
+ */
 import { once } from "node:events";
 import { isIP } from "node:net";
 import { connect } from "node:tls";
@@ -9,8 +13,9 @@ const CONNECTED_WITHIN_MS = 5000;
 const NAMES_MAX = 4;
 
 /**
- * The names of the member that answers at `url`, if one of the caller's own authorities has certified it. None for a URL with a host name,
- * since a name that is missing from the certificate is a sign of a wrong server. No credential is sent.
+ * Returns the host names of the member at `url`, provided that one of the user's CAs signed its certificate. Only IP
+ * addresses and `localhost` are inspected, because a mismatch for a real host name suggests a wrong server. No
+ * credential is sent.
  */
 export async function namesBehind(url: string): Promise<string[]> {
   const { protocol, hostname, port } = new URL(url);
@@ -22,7 +27,8 @@ export async function namesBehind(url: string): Promise<string[]> {
     const certificate = socket.getPeerX509Certificate();
     const member = certificate && memberNameOf(certificate);
     if (certificate === undefined || member === undefined) return [];
-    // An identity that is signed for the shared name would hold at every member.
+    // The name that all members share is excluded, because a credential signed for it could be replayed at every
+    // member.
     const own = hostNamesOf(certificate).filter((name) => name !== sharedNameOf(member.cluster));
     return own.slice(0, NAMES_MAX);
   } catch {

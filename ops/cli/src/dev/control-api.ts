@@ -1,4 +1,7 @@
-/** The supervisor's HTTP API on loopback, with which other commands stop and start the agents of a local fleet. */
+/**
+ * Serves a small HTTP API on the loopback address for the local fleet of `patina dev`. The agents are child processes
+ * of that command's supervisor, so other commands, such as a restore, use this API to stop and start them.
+ */
 import { type Port, problemResponse, serveApi } from "@patina/api";
 import { agentsOfCluster, type Fleet } from "@patina/operator";
 import { Hono } from "hono";

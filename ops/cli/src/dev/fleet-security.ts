@@ -1,6 +1,7 @@
 /**
- * Secures a local fleet like a real one. Each cluster has its own authority, so that a certificate of one region is worthless
- * in another. Existing files are kept, and certificates are renewed before they expire.
+ * Creates the CAs and certificates for the local fleet of `patina dev`, so that its agents authenticate each other as
+ * in production. Each cluster has its own CA, so one region's certificate is useless in another. Existing files are
+ * kept, and certificates are renewed before they expire.
  */
 import { join } from "node:path";
 import { DataDir } from "@patina/data-dir";
@@ -24,7 +25,7 @@ export async function secureFleet({ dir, bordersDir, routersDir, agents }: Layou
     clusters.map(async (cluster) => {
       const authority = await ensureAuthority(authorityDirOf(dir, cluster), cluster);
       const members = agents.filter((agent) => agent.cluster === cluster);
-      // Each tier recognizes the members of the other one by their certificates.
+      // Routers and workers authenticate each other, so each tier gets the other tier's CA certificates.
       const isRegion = members.some(({ role }) => role === "regional");
       writePublic(join(isRegion ? bordersDir : routersDir, `${cluster}.crt`), authority.trusted);
       await Promise.all(
@@ -37,7 +38,7 @@ export async function secureFleet({ dir, bordersDir, routersDir, agents }: Layou
   );
 }
 
-/** The directory of a cluster's authority in a local fleet. */
+/** Returns the directory of a cluster's CA in a local fleet. */
 function authorityDirOf(dir: string, cluster: string): string {
   return join(dir, cluster, "authority");
 }

@@ -1,4 +1,8 @@
-/** Plans the directories, ports and configuration files of a local fleet. Nothing here starts a process. */
+/**
+ * Lays out the local fleet that `patina dev` and `patina tour` run. From a `FleetShape`, which says how many regions
+ * and agents there are, it assigns each agent its directories and ports, and writes the configuration files.
+ * `LocalFleet` then starts the processes.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -18,14 +22,18 @@ export interface FleetShape {
    * takes one for DNS and one for Consul.
    */
   readonly basePort: number;
+  /** How long an app must be gone from a region before it is removed from the index. */
   readonly holdDownMs: number | undefined;
-  /** How often agents check whether a checkpoint is due. Default: the agents' own. */
+  /** How often agents check whether a checkpoint is due. If this is unset, the agents use their default. */
   readonly checkpointSchedule?: string;
   /** The URL of the object store. Default: a directory beside those of the agents. */
   readonly checkpoints?: string | undefined;
-  /** For a signed or encrypted store. */
+  /** The key file, if the store is signed or encrypted. */
   readonly checkpointKeyFile?: string | undefined;
-  /** Turns on the web page, history, the first region's DNS, and discovery for Prometheus and Consul's clients, and gives the sample regions their places. */
+  /**
+   * Enables the dashboard, history, the first region's DNS, and discovery for Prometheus and Consul clients. Also gives
+   * the sample regions their coordinates.
+   */
   readonly hasIntegrations?: boolean;
 }
 
@@ -52,9 +60,9 @@ export interface PlacedAgent extends FleetAgent {
 
 export interface Layout {
   readonly dir: string;
-  /** The directory in which the global agents find the certificates of the regions' authorities. */
+  /** The directory in which the routers find the regions' CA certificates. */
   readonly bordersDir: string;
-  /** The directory in which the regional agents find the certificate of the global tier's authority. */
+  /** The directory in which the workers find the global tier's CA certificate. */
   readonly routersDir: string;
   readonly agents: readonly PlacedAgent[];
   readonly controlPort: number;
@@ -116,7 +124,10 @@ export function layoutOf(shape: FleetShape): Layout {
   };
 }
 
-/** A data directory of the first release keeps its schema, so that programs written for it go on working. */
+/**
+ * Whether to enable row ownership. A data directory from the first release has none, and stays that way so that clients
+ * written for it keep working.
+ */
 function hasOwners({ config, node_dir: nodeDir }: PlacedAgent): boolean {
   return !existsSync(nodeDir) || (existsSync(config) && readFileSync(config, "utf8").includes("machine_owners"));
 }
@@ -127,7 +138,9 @@ function integrationsOf({ role, cluster, dns, consul }: PlacedAgent): object {
   return { history: { enabled: true }, location: LOCATIONS[cluster], ...listeners };
 }
 
-/** Writes `fleet.json` last: once it exists, all other files do. */
+/**
+ * Writes each agent's configuration. `fleet.json` is written last, so its existence shows that the layout is complete.
+ */
 export function writeLayout(
   layout: Layout,
   { holdDownMs, checkpointSchedule: schedule, hasIntegrations }: FleetShape,

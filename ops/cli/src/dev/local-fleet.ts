@@ -1,4 +1,8 @@
-/** Starts and stops a whole fleet on this host, for `patina dev` and the tour. */
+/**
+ * Starts and stops a whole fleet on this host, for `patina dev` and `patina tour`. It writes the agents' certificates
+ * and configuration, runs the agents under a `Supervisor`, and serves the control API through which other commands stop
+ * and start them.
+ */
 import { AppError } from "@patina/base";
 import type { Port } from "@patina/api";
 import { listenError } from "@patina/system";

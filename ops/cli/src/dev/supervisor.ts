@@ -1,4 +1,7 @@
-/** Runs a local fleet, as systemd would on real hosts: one process per agent, restarted if it exits on its own. */
+/**
+ * Supervises the agents of the local fleet that `patina dev` runs, as systemd would on real hosts. Each agent is a
+ * child process that logs to its own file, and is restarted if it exits without being told to.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, statSync } from "node:fs";
 import { PatinaClient } from "@patina/api/client";
@@ -40,7 +43,7 @@ export class Supervisor {
     });
   }
 
-  /** From now on, tells of each agent that ends by itself, and of its return. */
+  /** Starts reporting each agent that exits on its own, and again when that agent is ready. */
   tellRestarts(tell: (text: string) => void): void {
     this.#tell = tell;
   }
@@ -69,7 +72,7 @@ export class Supervisor {
     await this.#end(child, "SIGTERM");
   }
 
-  /** Ends the agent with SIGKILL. It stays down until `start` is called. */
+  /** Kills the agent with SIGKILL. It stays down until `start` is called. */
   async kill(name: string): Promise<void> {
     const child = this.#child(name);
     child.wanted = "stopped";
@@ -98,7 +101,7 @@ export class Supervisor {
     if (!existsSync(PROGRAMS[agent.role]))
       throw new AppError("internal", "the agents are not built", { hint: "npm run build" });
     const log = openSync(agent.log, "a");
-    // The agent ends when this pipe closes, which happens however this process ends.
+    // The agent exits when its standard input closes, so it cannot outlive this process, even after a crash.
     const started = spawn(process.execPath, [PROGRAMS[agent.role], "--config", agent.config, "--exit-with-parent"], {
       stdio: ["pipe", log, log],
       detached: true, // Keeps Ctrl-C from the agents: this process receives it and stops them in order.
@@ -152,7 +155,7 @@ export class Supervisor {
   }
 }
 
-/** Where an agent has got its data, by the log of its start. */
+/** Returns a remark if the agent's log shows that it restored itself from a checkpoint, or "" otherwise. */
 function originIn(log: string): string {
   const line = log.split("\n").findLast((it) => it.includes("this node starts from a checkpoint"));
   const checkpoint = /"checkpoint":"([^"]+)"/.exec(line ?? "")?.[1];

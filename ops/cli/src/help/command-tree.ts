@@ -1,7 +1,10 @@
-/** Walks the commands of a program. */
+/**
+ * Provides helpers for walking the CLI's tree of Commander commands. The help examples, the "Did you mean" suggestions
+ * and shell completion are all derived from that tree.
+ */
 import type { Command } from "commander";
 
-/** The command and all below it, also hidden ones. */
+/** Returns the command and all its descendants, including hidden ones. */
 export function commandsIn(command: Command): Command[] {
   return [command, ...command.commands.flatMap(commandsIn)];
 }
@@ -12,7 +15,7 @@ export function listedIn(command: Command): Command[] {
   return command.commands.filter((child) => visible.includes(child));
 }
 
-/** Such as `patina region restore`. */
+/** Returns a command's full name, such as `patina region restore`. */
 export function pathOf(command: Command): string {
   return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }

@@ -1,4 +1,8 @@
-/** The examples at the end of each command's help. They are in one list, so that they use the same names and spellings. */
+/**
+ * Holds the examples that appear at the end of each command's help. They are kept in one list so that they use
+ * consistent names and syntax, and each command shows the lines that contain its full name. The top-level help shows
+ * `FIRST_STEPS` instead.
+ */
 import type { Command } from "commander";
 import { listedIn, pathOf } from "./command-tree.js";
 
@@ -145,7 +149,10 @@ function examplesOf(command: Command): string[] {
   return [...own, ...listedIn(command).flatMap((child) => examplesOf(child).slice(0, 1))];
 }
 
-/** Empty for a former spelling, which the help does not teach. */
+/**
+ * Returns the examples section of a command's help. It is empty for the hidden old names of commands, which have no
+ * examples.
+ */
 export function examplesText(command: Command): string {
   const lines = examplesOf(command).map((line) => `\n  ${line}`);
   return lines.length === 0 ? "" : `\nExamples:${lines.join("")}`;

@@ -1,8 +1,12 @@
-/** Leads from a guessed command to the real one. Nothing that changes a fleet runs by a guess. */
+/**
+ * Helps users who guess a command that does not exist. For example, `patina cordon` fails with "Did you mean: patina
+ * workers drain". A few obvious read-only guesses are run directly, but a command that changes the fleet is only ever
+ * suggested.
+ */
 import type { Command } from "commander";
 import { listedIn, pathOf } from "./command-tree.js";
 
-/** By the real commands, the words that users of other programs try. */
+/** For each real command, the words that users of other programs are likely to try. */
 const GUESSES: Readonly<Record<string, string>> = {
   "apps list": "ls list get ps services service catalog",
   "apps resolve APP": "get machines machine instances endpoints pods lookup",
@@ -21,10 +25,12 @@ const GUESSES: Readonly<Record<string, string>> = {
   dev: "start up",
 };
 const SHOWN_MAX = 4;
-/** A shorter word begins too many commands. */
+/** Shorter prefixes would match too many commands. */
 const PREFIX_CHARS_MIN = 4;
 
-/** The words with which a command that only reads is meant beyond doubt. */
+/**
+ * Expands unambiguous read-only shorthands: `version` becomes `--version`, and a bare `apps` or `workers` gets `list`.
+ */
 export function withObviousMeaning(argv: readonly string[]): string[] {
   const [node = "", script = "", first = "", ...rest] = argv;
   if (first === "version") return [node, script, "--version", ...rest];
@@ -32,7 +38,10 @@ export function withObviousMeaning(argv: readonly string[]): string[] {
   return ["apps", "workers"].includes(first) && isBare ? [node, script, first, "list", ...rest] : [...argv];
 }
 
-/** Commander compares only spellings, and only among siblings: for `restore` it suggests `revoke`. */
+/**
+ * Adds suggestions to a usage error. Commander's own suggestions compare only the spelling of sibling commands, so it
+ * would offer `revoke` for `restore`.
+ */
 export function withGuess(command: Command, error: string): string {
   const [word = "", next] = command.args;
   if (pathOf(command) === "patina status" && error.startsWith("error: too many arguments"))

@@ -1,6 +1,7 @@
 /**
- * The one rule for commands that delete rows, end credentials or cut hosts off. Each prints its plan to standard error first, stops there
- * with `--dry-run`, and on a terminal counts down unless it has `--yes`.
+ * Gives all destructive commands the same safeguards. These are the commands that delete rows, revoke credentials or
+ * cut off hosts. Each one first prints its plan to standard error, and stops there with `--dry-run`. On a terminal, it
+ * then counts down so that the operator can cancel, unless `--yes` is given.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
@@ -39,18 +40,22 @@ export function destructive(command: Command, { needsYes, onlyWith }: Rule = {})
     .hook("preAction", (_, acting) => {
       const flags = acting.optsWithGlobals();
       if (onlyWith === undefined || flags[onlyWith] === true) return onInterrupt(UNCHANGED);
-      // Acting in spite of the flag would be the worst answer.
+      // The command has no dry run in this mode. Ignoring the flag would make changes that the user meant only to
+      // preview.
       if (flags["dryRun"] === true)
         throw new AppError("bad-request", `--dry-run works only with --${onlyWith}`, { hint: UNCHANGED });
     });
 }
 
-/** For a command with `needsYes`. */
+/** Treats a missing `--yes` as `--dry-run`, for commands that are defined with `needsYes`. */
 export function withoutYesDry<Flags extends DestructiveFlags>(flags: Flags): Flags & { readonly dryRun: boolean } {
   return { ...flags, dryRun: flags.dryRun === true || flags.yes !== true };
 }
 
-/** Prints the plan, and returns whether to act. For a command whose dry run has a result of its own. */
+/**
+ * Prints the plan, counts down if necessary, and returns whether to proceed. Use it for commands that print their own
+ * result in a dry run.
+ */
 export async function planned({ dryRun, yes }: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
   note([pc.bold("Plan:"), ...plan.map((line) => `  ${line}`)].join("\n"));
   if (dryRun === true) return false;
@@ -59,7 +64,10 @@ export async function planned({ dryRun, yes }: DestructiveFlags, plan: readonly 
   return true;
 }
 
-/** Like `planned`, and the plan is the result of a dry run. */
+/**
+ * Like `announcePlan`, for commands whose dry run has no result other than the plan. With `-o json`, a dry run prints
+ * the plan as JSON.
+ */
 export async function confirmed(flags: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
   if (await planned(flags, plan)) return true;
   if (flags.output === "json") printJson({ dry_run: true, plan }, 2);

@@ -1,13 +1,20 @@
-/** Lets a command finish a step at Ctrl-C, or say what will still happen. A second Ctrl-C ends the process at once. */
+/**
+ * Handles Ctrl-C for commands that should not just die. With `onCtrlC`, a command can finish its current step and shut
+ * down cleanly. With `onInterrupt`, it tells the operator what state it leaves behind before exiting. A second Ctrl-C
+ * exits immediately.
+ */
 import { note } from "../output.js";
 
-/** Under `npm start` and `npx`, one Ctrl-C arrives twice: from the terminal, and from npm. */
+/**
+ * Signals within this time count as one. Under `npm start` and `npx`, each Ctrl-C arrives twice: from the terminal and
+ * from npm.
+ */
 const ECHO_WITHIN_MS = 500;
 const LAST_STEP_WITHIN_MS = 2000;
 
 let pending: { readonly text: string; readonly lastStep: (() => Promise<void>) | undefined } | undefined;
 
-/** Returns the function that gives the signal its usual effect back. */
+/** Calls `handle` on the first Ctrl-C. Returns a function that removes the handler. */
 export function onCtrlC(handle: () => void): () => void {
   let echoing: NodeJS.Timeout | undefined;
   const stopListening = (): void => void process.off("SIGINT", listener);
@@ -20,7 +27,10 @@ export function onCtrlC(handle: () => void): () => void {
   return stopListening;
 }
 
-/** Prints the text at Ctrl-C, and then ends the process as the signal would have. It replaces what an earlier call has said. */
+/**
+ * Arranges for Ctrl-C to print `text`, run `lastStep`, and then exit as the signal normally would. Each call replaces
+ * the previous one.
+ */
 export function onInterrupt(text: string, lastStep?: () => Promise<void>): void {
   if (pending === undefined) {
     const stopListening = onCtrlC(() => interrupt(stopListening));

@@ -1,4 +1,8 @@
-/** Makes a command's requests one operation, which agents record with its caller and its reason. */
+/**
+ * Connects commands to the audit log that `patina events` shows. `recorded` tags all of a command's requests with one
+ * operation id, the user and the `--reason`, so that agents can record them together. `ReportedEvent` is for work that
+ * the command performs itself, such as pruning a store, whose start and outcome it has to report to an agent.
+ */
 import { hostname, userInfo } from "node:os";
 import { PatinaClient, useOperation } from "@patina/api/client";
 import { messageOf } from "@patina/base";
@@ -10,7 +14,7 @@ import { pc } from "../colours.js";
 import { note } from "../output.js";
 import { onInterrupt } from "./interruption.js";
 
-/** Agents cut a longer reason anyway, and would refuse a request with a huge header. */
+/** Agents truncate longer reasons anyway, and would reject a request with a huge header. */
 const REASON_CHARS_MAX = 300;
 const ASKED_MAX = 5;
 const ANSWER_WITHIN_MS = 3000;
@@ -19,7 +23,7 @@ export interface OperationFlags {
   readonly reason?: string;
 }
 
-/** For a command that leaves an event. Adds `--reason`. */
+/** Declares a command as one that appears in the audit log, and adds `--reason`. */
 export function recorded(command: Command): Command {
   return command
     .addOption(new Option("--reason <text>", "why, for `patina events`").env("PATINA_REASON"))
@@ -29,7 +33,10 @@ export function recorded(command: Command): Command {
     });
 }
 
-/** Operators often share the fleet's certificate, so this may be all that tells them apart. */
+/**
+ * Returns `user@host`. Operators often share the fleet's certificate, so this may be all that tells them apart in the
+ * log.
+ */
 export function userAtHost(): string {
   try {
     return `${process.env["SUDO_USER"] ?? userInfo().username}@${hostname()}`;
@@ -43,7 +50,7 @@ interface End {
   readonly detail?: string;
 }
 
-/** An event whose end only the command knows. An agent that cannot record it never stops the work. */
+/** An audit event whose outcome only the command knows. A failure to record the event never stops the work. */
 export class ReportedEvent {
   readonly #apis: readonly string[];
   readonly #deed: { readonly action: ReportedAction; readonly subject: string };
@@ -57,7 +64,10 @@ export class ReportedEvent {
     this.#deed = { action, subject };
   }
 
-  /** Call it before the first change. `ifInterrupted` says what Ctrl-C leaves behind. */
+  /**
+   * Records the start of the event. Call it before the first change. `ifInterrupted` is printed on Ctrl-C, and
+   * describes the state that is left behind.
+   */
   async begin(ifInterrupted: string): Promise<void> {
     const found = new AbortController();
     const asked = this.#apis.slice(0, ASKED_MAX).map(async (api) => {
@@ -71,7 +81,7 @@ export class ReportedEvent {
     onInterrupt(ifInterrupted, async () => this.#tell({ outcome: "interrupted" }));
   }
 
-  /** Records how the work ends, if it has called `begin`. */
+  /** Runs `work`, and records its outcome if `begin` has been called by then. */
   async around<T>(work: () => Promise<T>, endOf: (result: T) => End = () => ({ outcome: "done" })): Promise<T> {
     const result = await work().catch(async (thrown: unknown) => {
       await this.#tell({ outcome: "failed", detail: messageOf(thrown) });

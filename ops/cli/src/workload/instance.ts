@@ -1,4 +1,7 @@
-/** A machine of a sample workload, and the region that it runs in. */
+/**
+ * Describes one simulated machine in the workloads that `patina dev` and `patina tour` load. Its region and address are
+ * derived from hashes, so every run places the machine in the same way.
+ */
 import { hash32, must, rendezvous } from "@patina/base";
 
 export interface Instance {
@@ -11,15 +14,15 @@ export interface Instance {
 }
 
 /**
- * Regions of an app by its size: one for fewer than ten machines, two for fewer than a hundred, and so on. Small apps run in
- * one place and large ones everywhere.
+ * Chooses an app's regions by its size: one region for fewer than ten machines, two for fewer than a hundred, and so
+ * on. Small apps therefore run in one place, and large ones everywhere.
  */
 function regionsOfApp(app: string, size: number, regions: readonly string[]): string[] {
   const count = Math.min(regions.length, 1 + Math.floor(Math.log10(Math.max(1, size))));
   return rendezvous(app, regions).slice(0, count);
 }
 
-/** Chooses one of the app's regions, always the same for a machine. */
+/** Chooses one of the app's regions for a machine. `size` is the app's number of machines. */
 export function regionOfInstance(instance: Instance, size: number, regions: readonly string[]): string {
   const candidates = regionsOfApp(instance.app, size, regions);
   return must(candidates[hash32(`${instance.app}/${instance.id}`) % candidates.length], "a region");

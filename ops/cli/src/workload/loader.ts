@@ -1,6 +1,7 @@
 /**
- * Writes a workload into a fleet as real workers would: each machine always through the same agent of its region, in order.
- * Agents work in parallel, with many statements per transaction.
+ * Writes a simulated workload into a fleet, for `patina dev` and `patina tour`. As with real workers, all writes for
+ * one machine go through the same agent, in order. Each agent has its own queue of statements, called a lane. The lanes
+ * are written in parallel, with many statements per transaction.
  */
 import { PatinaClient } from "@patina/api/client";
 import { hash32, must } from "@patina/base";
@@ -13,6 +14,7 @@ const RETRIES_MAX = 100;
 
 export interface Job {
   readonly region: string;
+  /** The machine's id. Jobs with the same key go to the same agent of the region. */
   readonly key: string;
   /** Builds the statement for the worker that writes it. */
   readonly statement: (worker: string) => unknown;
@@ -65,7 +67,9 @@ async function writeLane(
   }
 }
 
-/** The statements are idempotent, so an attempt without an answer can be repeated. */
+/**
+ * Retries after any error. This is safe even if a failed attempt was committed, because the statements are idempotent.
+ */
 async function withRetries<T>(work: () => Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {

@@ -1,5 +1,7 @@
 /**
- * Replays a trace into a fleet faster than it was recorded. Events that fall into one tick of real time are written together.
+ * Replays a trace into a fleet, for `patina dev --trace`. A trace is a recorded sequence of machines being created,
+ * started and deleted. It is replayed faster than it was recorded, and the events that become due within one tick of
+ * real time are written together.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Fleet } from "@patina/operator";
@@ -43,7 +45,7 @@ export async function replay(
     if (batch.length > 0) await loader.write(batch);
     onProgress({ events: next, of: events.length, traceSeconds: traceNow });
     const tookMs = (monotonicMs() - began) % TICK_MS;
-    // The fleet keeps the process alive. Once it is stopped, the wait for the next event must not.
+    // The timer is unreferenced, so that the replay does not keep the process alive after the fleet has stopped.
     if (next < events.length) await delay(TICK_MS - tookMs, undefined, { ref: false });
   }
   const realSeconds = (monotonicMs() - began) / 1000;

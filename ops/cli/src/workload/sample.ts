@@ -1,7 +1,8 @@
 /**
- * Generates a sample fleet from a seed. Its shape follows a published production trace of an inference service (Alibaba
- * cluster-trace-gpu-v2025): 156 apps, of which the four largest have 10.7, 7.6, 3.9 and 3.2 % of all machines, with a long
- * tail, and 69 % of machines without a GPU.
+ * Generates the sample machines for `patina dev` and `patina tour` from a fixed seed. Their distribution follows a
+ * published production trace of an inference service (Alibaba cluster-trace-gpu-v2025). There are 156 apps, of which
+ * the four largest have 10.7, 7.6, 3.9 and 3.2 % of all machines, and the rest form a long tail. 69 % of the machines
+ * have no GPU.
  */
 import { hash32, Rng } from "@patina/base";
 import type { Instance } from "./instance.js";
@@ -9,7 +10,10 @@ import type { Instance } from "./instance.js";
 export const SAMPLE = { apps: 156, machines: 2400, seed: 2025 } as const;
 
 const LARGEST = [0.107, 0.076, 0.039, 0.032];
-/** How fast the sizes fall: the median app has about a sixth of a percent of the machines, the smallest a few machines. */
+/**
+ * Controls how quickly app sizes fall with rank. The median app gets about a sixth of a percent of all machines, and
+ * the smallest gets a few.
+ */
 const TAIL_EXPONENT = 1.05;
 const CPU_ONLY = 0.69;
 const WORDS = [
@@ -49,7 +53,7 @@ export function sampleFleet(
   });
 }
 
-/** Machines of each app, the largest first. */
+/** Returns the number of machines for each app, largest first. */
 function appSizes(machines: number, apps: number): number[] {
   const rest = 1 - LARGEST.reduce((sum, share) => sum + share, 0);
   const weights = Array.from({ length: apps - LARGEST.length }, (_, i) => 1 / (i + LARGEST.length) ** TAIL_EXPONENT);

@@ -1,7 +1,7 @@
 /**
- * Reads a trace of real instances from CSV, with the columns `instance_sn, role, app_name, cpu_request, gpu_request,
- * memory_request, creation_time, scheduled_time, deletion_time`, and turns it into events. Times are in seconds; an empty one
- * lies outside the trace.
+ * Reads a recorded workload (a trace) for `patina dev --trace`. The trace is a CSV file with one row per instance, and
+ * the columns listed in `COLUMNS`. Each row becomes up to three events, for the instance's creation, start and
+ * deletion. Times are in seconds, and an empty time means that the event happened outside the recorded period.
  */
 import { createReadStream } from "node:fs";
 import { AppError, isDecimal, messageOf, must, quoted } from "@patina/base";
@@ -40,7 +40,7 @@ const COLUMNS = [
 
 type Row = Record<(typeof COLUMNS)[number], string>;
 
-/** Returns the events by time. Throws `bad-request` with the line that cannot be read. */
+/** Returns the events in time order. Throws `bad-request`, with the line number, if a line is invalid. */
 export async function readTrace(path: string, regions: readonly string[]): Promise<TraceEvent[]> {
   const rows = await readRows(path).catch((cause: unknown) => {
     if (cause instanceof AppError) throw withFile(path, cause);
@@ -56,7 +56,7 @@ export async function readTrace(path: string, regions: readonly string[]): Promi
 }
 
 function eventsOf(row: Row, size: number, regions: readonly string[]): TraceEvent[] {
-  // `machines` counts whole processors, and a share of one occupies it.
+  // The `machines` table counts whole processors, so fractional requests are rounded up.
   const gpus = Math.ceil(Number(row.gpu_request));
   const instance: Instance = {
     id: row.instance_sn,
@@ -115,24 +115,25 @@ async function readRows(path: string): Promise<Row[]> {
 /** Larger times would never be due, and larger sizes would not fit their columns. */
 const NUMBER_MAX = 1e12;
 
-/** Numbers are returned in the form that `Number` reads. */
+/** Validates one CSV field, and returns its text. Numbers are normalised so that `Number` can parse them. */
 function cellOf(name: keyof Row, text: string, delimiter: string): string {
   const refuse = (why: string, hint: string): AppError =>
     new AppError("bad-request", `${name} is ${quoted(text)}, ${why}`, { hint });
   if (text.includes("\uFFFD")) throw refuse("which is not UTF-8", "Save the file as UTF-8.");
   if (name === "instance_sn" && text === "") throw refuse("not a name", "Give every instance a name.");
   if (!/_(time|request)$/.test(name) || text === "") return text;
-  const unit = name.endsWith("_time")
-    ? "seconds since the start of the trace"
-    : name === "memory_request"
-      ? "a number of GiB"
-      : "a number";
+  let unit = "a number";
+  if (name.endsWith("_time")) unit = "seconds since the start of the trace";
+  else if (name === "memory_request") unit = "a number of GiB";
   const number = numberIn(text, delimiter);
   if (isDecimal(number) && Number(number) >= 0 && Number(number) <= NUMBER_MAX) return number;
   throw refuse(`not ${unit}`, "Write a plain number such as 1234.5, in a file with commas between its fields.");
 }
 
-/** Empty for a number with two readings, since no flag decides between them here. */
+/**
+ * Normalises a number. Returns "" if its decimal separator is ambiguous, because `patina dev` has no flag to choose
+ * one.
+ */
 function numberIn(text: string, delimiter: string): string {
   try {
     return csvNumber({ name: "", kind: "real" }, text, { delimiter });

@@ -1,6 +1,8 @@
 /**
- * Checks everything that an agent needs to start and to work, without starting it. Each part of the configuration is read on its own, so
- * that a mistake in one hides no other.
+ * Checks everything that an agent needs in order to start and work, without starting it: its configuration, schema,
+ * certificate, addresses, seeds, data directory and checkpoint store. Operators run this check directly, and `patina
+ * join` runs it before it starts the agent. Each part of the configuration is parsed separately, so that a mistake in
+ * one part does not hide the others.
  */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -25,16 +27,19 @@ import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCred
 
 const { shape } = agentConfigSchema;
 
-/** `join-with-units`: the command starts the agent with systemd afterwards. */
+/** Why the check is running. `join-with-units` means that `join` will start the agent through systemd afterwards. */
 type Purpose = "check" | "join" | "join-with-units";
 
-/** For `join`, an outage of the store is only a note while a seed runs, since the agent then copies from the members. */
+/**
+ * During `join`, an outage of the store is only a note if a seed is running, because the agent can copy the data from
+ * the members.
+ */
 export async function checkAgent(
   file: string,
   env: NodeJS.ProcessEnv,
   purpose: Purpose = "check",
 ): Promise<readonly Finding[]> {
-  /** Undefined if these parts have mistakes, which the check of the whole file reports. */
+  /** Parses some sections of the file. Returns undefined if they are invalid, which the whole-file check reports. */
   const parts = <T>(schema: z.ZodType<T>): T | undefined => {
     try {
       return loadConfig(file, env, schema);
@@ -95,7 +100,10 @@ export async function checkAgent(
   return findings;
 }
 
-/** As whom a directory store is tried, and whether a refusal fails the check. `join` refuses no host whose agent could start. */
+/**
+ * Decides as which user a directory store is tested, and whether denied access fails the check. `join` must not reject
+ * a host whose agent could start anyway.
+ */
 function trialOf(file: string, cluster: string, purpose: Purpose, needsStore: boolean): Trial {
   const isUnitsFile = resolve(file) === join(USUAL.etc, `${cluster}.toml`);
   // Without systemd, `join` runs the agent itself.
@@ -105,14 +113,14 @@ function trialOf(file: string, cluster: string, purpose: Purpose, needsStore: bo
   return { user, fails: purpose === "join-with-units" && needsStore ? "if-stuck" : "never" };
 }
 
-/** Rethrows any other error. */
+/** Turns an outage of the store into a note, and rethrows any other error. */
 function noteOutage(thrown: unknown): Finding[] {
   if (!isOutage(thrown)) throw thrown;
   const effect = "The agent copies from the members, and `patina status` fails until it can read the store";
   return [note("checkpoint store", `${messageOf(thrown)}. ${effect}`)];
 }
 
-/** The key of a feature's listener ends in `address`. */
+/** Finds the addresses of the optional features' listeners, whose configuration keys all end in `address`. */
 function featureAddresses(config: object): (readonly [key: string, address: string])[] {
   const sections = Object.entries(config).filter(([name]) => !(name in shape));
   return sections.flatMap(([name, section]) =>
@@ -122,7 +130,10 @@ function featureAddresses(config: object): (readonly [key: string, address: stri
   );
 }
 
-/** Other agents answer this check as they would answer the agent. */
+/**
+ * Makes this process authenticate with the agent's certificate, so that peers treat it as the agent. Returns an undo
+ * function.
+ */
 function actAs(credentials: Credentials | undefined): () => void {
   if (credentials === undefined) return () => undefined;
   return useIdentity({

@@ -1,4 +1,8 @@
-/** Checks a `file:` store as the agent's user. What root may do there says nothing about the agent. */
+/**
+ * Checks that the agent will be able to write its checkpoints to a directory (a `file:` store). The check often runs as
+ * root, whose access says nothing about the agent's. It therefore switches to the user of the agent's systemd unit, and
+ * tries to write as that user.
+ */
 import { opendirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { AppError, asAppError, messageOf } from "@patina/base";
@@ -8,23 +12,28 @@ import { isHiddenByUnits } from "../hosts/unit-paths.js";
 import { type Finding, note, problem } from "../finding.js";
 
 const WHAT = "checkpoint store";
-/** Unless this directory is a mount or is shared, the units give it to the agent's user at each start. */
+/**
+ * The systemd units make the agent's user the owner of this directory at each start, unless it is a mount or is shared.
+ */
 const UNITS_OWN_STORE = "/var/lib/patina-checkpoints";
 
 export interface Trial {
-  /** Root acts as this user. Without one, the store is tried as the user of this process. */
+  /** The user to whom root switches for the test. If undefined, the test runs as this process's user. */
   readonly user: UnitUser | undefined;
   /**
-   * When a refusal is a problem. Otherwise it is a note.
+   * When denied access counts as a problem rather than a note:
    *
    *   always     the agent is known to run as this user
-   *   if-stuck   the agent has no other source of data, so it would wait until somebody changes the directory's rights
+   *   if-stuck   the agent has no other source of data, so it would wait until the directory's permissions are fixed
    *   never      the agent may run as another user, or can start without its store
    */
   readonly fails: "always" | "if-stuck" | "never";
 }
 
-/** `examine` reads the store as for any other kind. Its other errors are thrown. */
+/**
+ * `examine` runs the checks that apply to every kind of store. Its errors are rethrown, except that denied access is
+ * first retried as the agent's user.
+ */
 export async function checkDirectoryStore(
   directory: string,
   cluster: string,
@@ -46,7 +55,8 @@ export async function checkDirectoryStore(
   const error = atStart ?? (await errorOf(asAgent(async () => files.tryObjects(`v1/${cluster}`))));
   if (error === undefined) return [...findings, ...checkRunningAgent(directory, { user, fails })];
   const text = `as ${user === undefined ? "this user" : `the user ${user.name}`}, ${error.message}`;
-  // An agent restores from a read-only store, and a full or unreachable one may recover.
+  // Only denied access can be a problem. An agent can restore from a read-only store, and a full or unreachable one may
+  // recover.
   const isRefused = errnoOf(error) === "EACCES";
   const isUnmounted = isRefused && mayBeUnmounted(directory);
   const isStuck = atStart !== undefined && !isUnmounted;
@@ -88,7 +98,10 @@ function isMounted(directory: string): boolean {
   return statSync(directory).dev !== statSync(dirname(directory)).dev;
 }
 
-/** A mount point that still waits for its volume is empty, and belongs to root. The agent's unit may mount it. */
+/**
+ * Whether this looks like a mount point without its volume, which is empty and owned by root. The agent's unit may
+ * mount it later.
+ */
 function mayBeUnmounted(directory: string): boolean {
   try {
     const entries = opendirSync(directory);
@@ -96,7 +109,7 @@ function mayBeUnmounted(directory: string): boolean {
     entries.closeSync();
     return isEmpty && !isMounted(directory) && !isShared(statSync(directory));
   } catch {
-    return false; // Only a mounted volume refuses root.
+    return false; // Only a mounted volume can deny root access.
   }
 }
 

@@ -1,4 +1,8 @@
-/** Checks the files that a configuration names: schema, certificates, authorities and the data directory. */
+/**
+ * Checks the local files that an agent's configuration refers to: the schema, the agent's certificate, other clusters'
+ * CA certificates ("authorities") and the data directory. `check-agent.ts` calls these functions, and collects the
+ * problems and notes that they return.
+ */
 import { X509Certificate } from "node:crypto";
 import { accessSync, constants, existsSync } from "node:fs";
 import { isIP } from "node:net";
@@ -40,7 +44,10 @@ export async function readCredentials(
   return (await readSecurity({ ...tls, keyring }, cluster.name, role)).credentials;
 }
 
-/** An enrolled host whose certificate has expired. Only its running agent can mend that, so no check may keep it from starting. */
+/**
+ * Whether this is an enrolled host with an expired certificate. Only its running agent can renew it, so it must be
+ * allowed to start.
+ */
 function isReturning({ isEnrolled, expiresMs }: Credentials): boolean {
   return isEnrolled && systemNow().wallMs >= expiresMs;
 }
@@ -69,7 +76,7 @@ export function checkCertificate(credentials: Credentials, { api }: Pick<DaemonC
   ];
 }
 
-/** `dir` has the authorities of other clusters. */
+/** Checks `dir`, the directory of other clusters' CA certificates. `key` is the name of its setting. */
 export async function checkAuthorities(
   dir: string | undefined,
   key: string,
@@ -85,7 +92,7 @@ export async function checkAuthorities(
   return [...found, problem("access", `${dir} lacks the global tier's authority, so routers are refused`, hint)];
 }
 
-/** The directory may be missing, but it can be created then. */
+/** Checks that the data directory is writable or can be created, and that it belongs to the certificate's node. */
 export function checkDataDir(path: string, credentials: Credentials | undefined): readonly Finding[] {
   let there = path;
   while (!existsSync(there) && there !== dirname(there)) there = dirname(there);

@@ -1,4 +1,8 @@
-/** Finds secrets that every user of the host can read. An agent runs with such files, so these findings are only notes. */
+/**
+ * Part of the check of an agent's setup (`check-agent.ts`). It looks for configuration, environment and key files that
+ * contain a secret, and that every user of the host can read. The agent works despite such files, so they are reported
+ * as notes rather than problems.
+ */
 import { readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { localConfigOf } from "@patina/daemon";
@@ -8,7 +12,7 @@ const OTHERS_READ = 0o004;
 const OTHERS_ENTER = 0o001;
 /** A variable that is named like a secret, or a URL with a password. */
 const SECRET_VARIABLE = /^[^#;\n]*((SECRET\w*|TOKEN|PASSWORD|_AUTH)[ \t]*=|:\/\/[^\s/:@]*:[^\s/@]+@)/im;
-/** `corrosion.token` and `postgres.token`. */
+/** Matches the settings `corrosion.token` and `postgres.token`. */
 const SECRET_KEY = /^[^#\n]*\btoken["']?[ \t]*=/m;
 
 /** `config` is the path of the configuration, and `keyFile` that of the store's key. */
@@ -33,7 +37,7 @@ function exposes(path: string, secret: RegExp): boolean {
     const isOpen = (statSync(file).mode & OTHERS_READ) !== 0 && canOthersEnter(dirname(file));
     return isOpen && secret.test(readFileSync(file, "utf8"));
   } catch {
-    return false; // The file is missing, or closed even to this user.
+    return false; // The file is missing, or even this user cannot read it.
   }
 }
 

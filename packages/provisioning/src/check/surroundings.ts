@@ -1,4 +1,8 @@
-/** Checks what lies outside an agent's host: its addresses, the other members, and the checkpoint store that all share. */
+/**
+ * Checks an agent's network surroundings before it starts: whether it can listen on its addresses, whether its seeds
+ * respond, and whether it can use the checkpoint store that the whole cluster shares. `check-agent.ts` calls these
+ * functions, and collects the problems and notes that they return.
+ */
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import { fileURLToPath } from "node:url";
@@ -21,7 +25,7 @@ import { type Finding, note, problem } from "../finding.js";
 
 const PEER_TIMEOUT_MS = 3000;
 
-/** A port in use is no problem: the agent may be running. */
+/** Tries to listen on an address. A port that is in use is only a note, because the agent may already be running. */
 export async function checkAddress(key: string, address: string): Promise<readonly Finding[]> {
   const { host, port } = parseAddress(address);
   const server = createServer();
@@ -37,7 +41,7 @@ export async function checkAddress(key: string, address: string): Promise<readon
   return [problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, hint)];
 }
 
-/** Patina works around a name that leads to loopback here, but other programs of this host may not. */
+/** Notes if the host's own name resolves to loopback here. Patina works around that, but other programs may not. */
 export async function checkOwnName({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
   const { host } = parseAddress(gossip.advertise ?? gossip.address);
   const { host: listening } = parseAddress(gossip.address);
@@ -55,7 +59,11 @@ export function otherSeeds({ seeds, advertise, address }: DaemonConfig["gossip"]
   return seeds.filter((seed) => seed !== (advertise ?? address));
 }
 
-/** The first agent of a cluster has no peers yet, so silence is only noted. A name without an address is a problem, unless another seed answers: its host may have been retired. */
+/**
+ * Tries to reach the seeds. If none responds, that is only a note, because a cluster's first agent has no peers yet. A
+ * name that does not resolve is a problem, unless another seed responds, in which case its host may simply have been
+ * retired.
+ */
 export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
   const others = otherSeeds(gossip);
   const tried = await Promise.all(others.map(async (seed) => [seed, await whyUnreachable(seed)] as const));
@@ -70,7 +78,11 @@ export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Prom
 
 type Members = Pick<DaemonConfig, "cluster" | "gossip" | "api">;
 
-/** Opens the store, and looks there for the newest checkpoint that a peer knows. `members` and `claimant` are undefined if they have mistakes. */
+/**
+ * Checks that the checkpoint store is usable, does not belong to another fleet, and is the one that the peers use.
+ * `claimant` is the identity by which the store's ownership is checked. It and `members` are undefined if their
+ * settings are invalid.
+ */
 export async function checkStore(
   { checkpoint, cluster, node_dir = "" }: Pick<DaemonConfig, "checkpoint" | "cluster"> & { readonly node_dir?: string },
   members: Members | undefined,
@@ -90,7 +102,8 @@ export async function checkStore(
       standing === "own" && store.startsWith("s3:") ? await checkRights(objects, cluster.name, retention) : [];
     const proxy = ignoredProxy(store);
     const unused = proxy === undefined ? [] : [note("checkpoint store", proxy)];
-    // The agent runs with such a store, and `patina status` reports it, so it must not keep a host from joining.
+    // A store that ignores create-only writes is just a note. The agent runs with it and `patina status` reports it, so
+    // it must not keep a host from joining.
     const { fault } = objects.createOnly ?? {};
     const overwriting = fault === undefined ? [] : [{ ...note("checkpoint store", fault.message), hint: fault.hint }];
     return [
@@ -107,7 +120,9 @@ export async function checkStore(
   return [problem("checkpoint store", `checkpoint.store: ${store} does not exist`, hint)];
 }
 
-/** Tries what the agent will do. Where it may not delete, one small object stays. */
+/**
+ * Writes, reads and deletes a test object, as the agent will. If deleting is not allowed, that small object remains.
+ */
 async function checkRights(objects: ObjectStore, cluster: string, retention: string): Promise<readonly Finding[]> {
   const key = `v1/${cluster}/check.json`;
   await objects.putIfAbsent(key, Buffer.from("{}"));
@@ -124,10 +139,11 @@ async function checkRights(objects: ObjectStore, cluster: string, retention: str
   }
 }
 
+/** Checks that this is the peers' store, by looking in it for the newest checkpoint that a peer knows. */
 async function checkShared(objects: ObjectStore, { cluster, gossip, api }: Members): Promise<readonly Finding[]> {
   const scheme = api.advertise?.startsWith("https:") === true ? "https" : "http";
   for (const seed of otherSeeds(gossip)) {
-    // Agents of a cluster have the same ports, unless somebody has chosen others.
+    // Guess the seed's API port: a cluster's agents normally all use the same one.
     const url = `${scheme}://${seed.slice(0, seed.lastIndexOf(":"))}:${parseAddress(api.address).port}`;
     const client = new PatinaClient(url, { timeoutMs: PEER_TIMEOUT_MS });
     const answer = await client.call(API.listCheckpointNotes).catch(() => undefined);

@@ -1,4 +1,8 @@
-/** Finds the user that systemd runs an agent as, and lets a command of root act as that user. */
+/**
+ * Finds out which Unix user and groups systemd runs an agent as, and lets a command that runs as root act as that user
+ * temporarily. `patina join` and the setup checks need this to test file access as the agent will experience it,
+ * because root's own access proves nothing.
+ */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { AppError, must } from "@patina/base";
@@ -6,9 +10,9 @@ import { AppError, must } from "@patina/base";
 export const USER = "patina";
 /** The user of a router that shares its host with a worker. A router with a host of its own runs as `USER`. */
 export const ROUTER_USER = "patina-router";
-/** `join` writes this on a shared host. */
+/** The systemd drop-in that `join` writes on a host that runs both a router and a worker. */
 export const ROUTER_DROP_IN = "/etc/systemd/system/patina-global.service.d/patina-user.conf";
-/** A directory service may not answer. */
+/** User and group lookups need a timeout, because a directory service such as LDAP may hang. */
 const LOOKUP_WITHIN_MS = 20_000;
 const NUMBER = /^\d{1,10}$/;
 
@@ -20,14 +24,14 @@ export interface AgentUser {
 }
 
 export interface UnitUser extends AgentUser {
-  /** The unit is enabled or running, so the agent is known to run as this user. */
+  /** Whether the unit is enabled or running, so that the agent is known to run as this user. */
   readonly isInUse: boolean;
   readonly service: string;
-  /** The groups of the running agent, which are those that the user had when it started. Undefined if none runs. */
+  /** The groups of the running agent, which were fixed when it started. Undefined if it is not running. */
   readonly runningGroups: readonly number[] | undefined;
 }
 
-/** Undefined if the program is missing or fails. */
+/** Runs a program, and returns its output. Returns undefined if the program is missing or fails. */
 function outputOf(program: string, ...args: string[]): string | undefined {
   const { status, stdout } = spawnSync(program, args, { encoding: "utf8", timeout: LOOKUP_WITHIN_MS });
   return status === 0 ? stdout.trim() : undefined;
@@ -46,7 +50,7 @@ export function intendedUserOf(service: string): string {
   return service.startsWith("patina-global") && isSharedHost() ? ROUTER_USER : USER;
 }
 
-/** The first is the user's primary group. Empty if there is no such user. */
+/** Returns a user's group ids, with the primary group first. The list is empty if there is no such user. */
 export function groupsOf(name: string): number[] {
   return outputOf("id", "-G", name)?.split(" ").map(Number) ?? [];
 }
@@ -65,7 +69,10 @@ function findGroup(group: string): number | undefined {
   return id === undefined ? undefined : Number(id);
 }
 
-/** The user of a unit with its drop-ins, or the intended one if the unit is not installed. Undefined for root, and for a user that does not exist. */
+/**
+ * Returns the user that a unit runs as, taking drop-ins into account, or the intended user if the unit is not
+ * installed. Returns undefined for root, and for a user that does not exist.
+ */
 export function userOfUnit(service: string): UnitUser | undefined {
   const keys = "LoadState,UnitFileState,ActiveState,User,Group,SupplementaryGroups,MainPID";
   const shown = outputOf("systemctl", "show", `--property=${keys}`, "--", service) ?? "";
@@ -91,7 +98,10 @@ function groupsOfProcess(pid: string): number[] | undefined {
   }
 }
 
-/** Needs root. The ids apply to the whole process, so nothing else may run until `work` has ended. */
+/**
+ * Runs `work` as another user, which requires root. The ids apply to the whole process, so nothing else may run
+ * meanwhile.
+ */
 export async function asUser<T>({ uid, gid, groups }: AgentUser, work: () => Promise<T>): Promise<T> {
   const ownGid = must(process.getegid?.(), "a group id");
   const ownGroups = must(process.getgroups?.(), "groups");

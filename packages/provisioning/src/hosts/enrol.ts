@@ -1,4 +1,9 @@
-/** Makes this host a worker with a join token: it makes a key, has a signer certify it, and installs what the signer sends. */
+/**
+ * Implements the host's side of `patina join URL --token TOKEN`, which makes this host a worker. It creates a private
+ * key, and sends an application with the join token to a signer, which is a worker that issues certificates. It then
+ * installs the certificate, keys and configuration from the response. The command is safe to run again, for example at
+ * every boot.
+ */
 import { createPublicKey } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { existsSync, readFileSync } from "node:fs";
@@ -30,24 +35,29 @@ import { type Directories, type Installed, installMachine } from "./install.js";
 import { enrolledFileOf, type MachineFile } from "./machine-file.js";
 
 export interface Enrolment extends Directories {
-  /** Of signers, in the order in which they are tried. */
+  /** The signers' URLs, in the order in which they are tried. */
   readonly urls: readonly string[];
   readonly token: string;
-  /** Default: the name that the host has from an earlier `join`, or else `hostname`. */
+  /** The worker's name. It defaults to the name from an earlier `join`, or else to `hostname`. */
   readonly name: string | undefined;
   readonly hostname: string;
-  /** Default: the one given to an earlier `join`, or else the address from which it reaches the signer. */
+  /**
+   * The host's address. It defaults to the one given to an earlier `join`, or else the one from which it reaches the
+   * signer.
+   */
   readonly address: string | undefined;
-  /** For how long it waits for signers, for its clock, and for a name or an address that a member still has. */
+  /**
+   * How long to keep retrying while signers are down, the clock is behind, or a member still has the name or address.
+   */
   readonly waitMs: number;
   readonly tell: (text: string) => void;
 }
 
 const RETRY_FIRST_MS = 1000;
 const RETRY_MAX_MS = 30_000;
-/** Waiting may help with these. */
+/** Errors that may go away after a while. */
 const PASSING: ReadonlySet<ErrorCode> = new Set(["agent-unreachable", "not-ready", "too-many"]);
-/** Another signer may help with these. */
+/** Errors after which it is worth trying another signer. */
 const OF_ONE_SIGNER: ReadonlySet<ErrorCode> = new Set([
   ...PASSING,
   "signer-untrusted",
@@ -67,7 +77,7 @@ interface Applicant {
 
 type Accepted = z.infer<ReturnType<typeof enrolledDocument>> & { readonly address: string };
 
-/** A host that has enrolled before keeps its key, and so its node. A refusal replaces no file. */
+/** A host that has enrolled before keeps its key, and therefore its node id. If it is rejected, no file is replaced. */
 export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<MachineFile, "cluster" | "register">> {
   const token = await readJoinToken(enrolment.token);
   const { region: cluster } = token;
@@ -84,10 +94,11 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Mach
   const isMember = hasFiles && validityProblem(present.credentials, systemNow().wallMs) === undefined;
   let accepted: Accepted;
   try {
-    // Only a signer knows whether an expired token was extended.
+    // Send even an expired token, because only a signer knows whether it has been extended.
     accepted = await askUntil(enrolment, applicant, isMember ? isHeldByMember : mayPass);
   } catch (thrown) {
-    // The same line may run at every boot, long after its token has ended. The agent then renews even an expired certificate.
+    // Tolerate some errors if the host has enrolled before, because the same command may run at every boot, long after
+    // its token has expired. The agent then renews its certificate itself, even an expired one.
     const { code, message, details } = asAppError(thrown);
     if (hasFiles && (await isOfThisHost(details?.["runs_at"]))) {
       enrolment.tell(
@@ -102,7 +113,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Mach
   }
   const { name } = applicant;
   const { address, fleet } = accepted;
-  // A signer of an earlier release passes the key on only as a part of the fleet.
+  // A signer of an earlier release sends the checkpoint key only inside `fleet`.
   const { checkpoint_key: storeKey } = fleet;
   installKeys(home, { ...accepted, checkpoint_key: storeKey }, applicant, present?.credentials);
   const keyName = storeKey === undefined ? undefined : keyFileNameIn(storeKey);
@@ -112,7 +123,9 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Mach
   return { ...installed, cluster, register: fleet.register };
 }
 
-/** A signer cannot tell a host with a second address from a copy. */
+/**
+ * Whether an address belongs to this host. A signer cannot tell a host with a second address from a copy of its disk.
+ */
 async function isOfThisHost(address: unknown): Promise<boolean> {
   if (typeof address !== "string") return false;
   const found = await lookup(address, { all: true }).catch(() => []); // A name that fails here is not this host's.
@@ -133,11 +146,9 @@ function nodeOf(key: string, path: string): NodeId {
 
 function assertNoOtherNode({ etc, data }: Directories, cluster: string, node: NodeId): void {
   const [fromFile, nodeDir] = [join(etc, "tls", cluster), join(data, cluster, "node")];
-  const other = existsSync(join(fromFile, "member.crt"))
-    ? fromFile
-    : (DataDir.nodeIdIn(nodeDir) ?? node) === node
-      ? undefined
-      : nodeDir;
+  let other: string | undefined;
+  if (existsSync(join(fromFile, "member.crt"))) other = fromFile;
+  else if ((DataDir.nodeIdIn(nodeDir) ?? node) !== node) other = nodeDir;
   if (other === undefined) return;
   throw new AppError("data-dir-foreign", `${other} belongs to a node that has not enrolled with this host's key`, {
     hint: `A host of \`patina fleet add\` joins with its file. To enrol it as a new node, remove it from the fleet, and delete ${fromFile} and ${nodeDir}.`,
@@ -163,7 +174,10 @@ function addressOf(enrolment: Enrolment, home: string): string | undefined {
   throw new AppError("bad-request", `--address ${address}: must be a name or an address without a port`);
 }
 
-/** Pauses grow and are random, so that a group of hosts does not meet a returning signer at once. */
+/**
+ * Tries the signers in rounds. The pauses grow and are randomised, so that waiting hosts do not all hit a restarted
+ * signer at once.
+ */
 async function askUntil(
   { urls, token, waitMs, tell }: Enrolment,
   applicant: Applicant,
@@ -181,7 +195,7 @@ async function askUntil(
         const error = asAppError(thrown);
         if (!OF_ONE_SIGNER.has(error.code) && !isHeldByMember(error)) throw error;
         errors.push(error);
-        // Another signer could only agree because it does not hear that member.
+        // Do not try another signer, which could accept only if it had lost contact with that member.
         if (isHeldByMember(error)) break;
       }
     }
@@ -195,7 +209,10 @@ async function askUntil(
   }
 }
 
-/** A host that has just booted may not have set its clock yet. */
+/**
+ * Whether waiting may help. That includes a clock that is behind, because a host that has just booted may not have set
+ * it yet.
+ */
 function mayPass(error: AppError): boolean {
   return PASSING.has(error.code) || isHeldByMember(error) || error.details?.["clock"] === "behind";
 }

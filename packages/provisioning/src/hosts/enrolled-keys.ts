@@ -1,6 +1,8 @@
 /**
- * Installs the files that a signer has sent to `patina join`. They are written to a new directory and then renamed into place, so root
- * follows no link that the agent's user may have left in the old one.
+ * Installs the certificate and keys that `patina join` has received from a signer, the worker that enrols new hosts.
+ * The command usually runs as root, but the target directory belongs to the agent's user. The files are therefore
+ * written to a new directory and renamed into place, so that root never follows a symbolic link that this user may have
+ * left there.
  */
 import { lchownSync, lstatSync, mkdtempSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -18,12 +20,15 @@ import {
 
 /** The file that keeps `--address` for later runs. */
 export const GIVEN_ADDRESS = "address";
-/** The old authorities and the new ones. It stands in for `ca.crt` while the certificate changes. */
+/**
+ * A file with both the old and the new CA certificates. It replaces `ca.crt` while the host's certificate is swapped.
+ */
 const BOTH_AUTHORITIES = "both.crt";
 
 /**
- * A host that has enrolled before can start after each step, because its key stays the same and `ca.crt` always has the certificate's
- * authority. `before` is what it has now. The files belong to the owner of `home`, who renews them.
+ * Installs the files in an order that is safe against a crash. A host that has enrolled before can start after any
+ * step, because its key stays the same and `ca.crt` always contains its certificate's CA. `before` is the host's
+ * current credentials. The files are given to the owner of `home`, because the agent renews them as that user.
  */
 export function installKeys(
   home: string,
@@ -56,13 +61,15 @@ export function installKeys(
   }
 }
 
-/** Call it once the configuration names no other key file than `kept`. */
+/**
+ * Deletes the checkpoint key files other than `kept`. Call this only once the configuration no longer refers to them.
+ */
 export function removeOtherStoreKeys(home: string, kept: string | undefined): void {
   for (const name of readdirSync(join(home, "tls")))
     if (KEY_FILE_NAME.test(name) && name !== kept) removeDurably(join(home, "tls", name));
 }
 
-/** Merges two directories file by file. Anything else at `to` is replaced. */
+/** Moves `from` to `to`. If both are directories, they are merged file by file; anything else at `to` is replaced. */
 function moveOver(from: string, to: string): void {
   if (isDirectory(from) && isDirectory(to)) {
     const { uid, gid } = lstatSync(from);
@@ -83,7 +90,7 @@ function namesBelow(dir: string): string[] {
   return [...readdirSync(dir, { recursive: true, encoding: "utf8" }), "."].map((name) => join(dir, name));
 }
 
-/** False for a link to a directory. */
+/** Returns false for a symbolic link to a directory. */
 function isDirectory(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
 }

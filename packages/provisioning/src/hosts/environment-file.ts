@@ -1,6 +1,8 @@
 /**
- * Reads `CLUSTER.env` as systemd reads an `EnvironmentFile=`, so that `join` checks what the agent will get. Such a file looks like a shell's,
- * but has neither `export` nor comments after a value. systemd takes these without a word, so each such line is named.
+ * Parses an agent's `CLUSTER.env` exactly as systemd parses an `EnvironmentFile=`, so that `patina join` runs its
+ * checks with the variables that the agent will really get. Such a file looks like a shell script, but supports neither
+ * `export` nor a comment after a value. systemd does not complain about these mistakes, so this parser reports each
+ * suspicious line.
  */
 import { isUtf8 } from "node:buffer";
 import { type Finding, note } from "../finding.js";
@@ -8,24 +10,27 @@ import { type Finding, note } from "../finding.js";
 export type Variables = Readonly<Record<string, string>>;
 
 export interface EnvironmentFile {
-  /** What a unit gets. */
+  /** The variables that systemd will pass to the unit. */
   readonly variables: Variables;
-  /** What the file's author has meant, as far as that is clear. */
+  /** The variables that the file's author evidently intended, with `export` and trailing comments removed. */
   readonly meant: Variables;
-  /** They never quote a value, which may be a secret. */
+  /** Notes about suspicious lines. They never quote a value, which may be a secret. */
   readonly findings: readonly Finding[];
 }
 
 interface Assignment {
   readonly line: number;
-  /** `#` for a comment that ends in a backslash. */
+  /** The text before the `=`, or `#` for a comment that ends in a backslash. */
   readonly name: string;
-  /** As written. Undefined for a line without `=`. */
+  /** The value as it is written, or undefined for a line without `=`. */
   readonly text: string | undefined;
 }
 
 const NAME = /^[A-Za-z_]\w*$/;
-/** A quote counts only at the start of a value, and after another quoted part. One that is not closed takes the rest of the file. */
+/**
+ * A quote is special only at the start of a value or after another quoted part. An unclosed quote swallows the rest of
+ * the file.
+ */
 const QUOTED = String.raw`[ \t]*(?:'([^']*)('?)|"((?:\\[^]?|[^"\\])*)("?))`;
 const VALUE = String.raw`(?:${QUOTED})*(?:\\[^]?|[^\\\r\n])*`;
 const ENTRY = new RegExp(String.raw`(?<comment>[#;][^\r\n]*)|(?<name>[^ \t\r\n][^=\r\n]*)(?:=(?<text>${VALUE}))?`, "g");
@@ -57,7 +62,10 @@ export function readEnvironmentFile(bytes: Uint8Array, file: string): Environmen
   return { variables: Object.fromEntries(variables), meant: Object.fromEntries(meant), findings };
 }
 
-/** Names what the check takes from the shell of `join`, and a unit will lack. */
+/**
+ * Reports store variables that are set in the operator's shell but not in the file. The check would pass, yet the agent
+ * would lack them.
+ */
 export function onlyInShell(shell: NodeJS.ProcessEnv, variables: Variables, file: string): readonly Finding[] {
   const inFile = Object.keys(variables).map((name) => name.toUpperCase());
   const names = Object.keys(shell).filter((name) => FOR_THE_STORE.test(name) && !inFile.includes(name.toUpperCase()));
@@ -91,7 +99,7 @@ function doubtAbout({ name, text }: Assignment): readonly [text: string, hint: s
   return undefined;
 }
 
-/** The quoted parts at the start of a value, without their quotes, and the rest as it is written. */
+/** Splits a value into its leading quoted parts, without their quotes, and the rest as it is written. */
 function partsOf(text: string): { quoted: string; rest: string; isOpen: boolean } {
   let [quoted, length, isOpen] = ["", 0, false];
   for (const [all, single, singleEnd, double = "", doubleEnd] of text.matchAll(new RegExp(QUOTED, "gy"))) {
@@ -104,7 +112,7 @@ function partsOf(text: string): { quoted: string; rest: string; isOpen: boolean 
 
 function valueOf(text: string): string {
   const { quoted, rest } = partsOf(text);
-  // A backslash keeps the next character, even a space at the end, and joins two lines.
+  // A backslash preserves the next character, even a trailing space. At the end of a line, it joins two lines.
   return quoted + rest.replaceAll(/^[ \t]+|[ \t]+$|\\(?:[\r\n]|$|([^]))/g, "$1");
 }
 

@@ -1,12 +1,15 @@
 /**
- * The operator's directory of a fleet, which `patina fleet` keeps. It has the authorities' keys, so it belongs on no host with an agent.
+ * Reads and writes the fleet directory, in which `patina fleet` keeps everything needed to set up hosts. It contains
+ * the private keys of the CAs ("authorities"), so it belongs on the operator's workstation, and not on a host with an
+ * agent. The content of `fleet.json` is called the plan. Its released key `machines` lists hosts, not instances of
+ * apps.
  *
- *   fleet.json               the clusters, the checkpoint store and the hosts
- *   checkpoint-key.json      the key of that store: see store-keys.ts
- *   environment.json         variables for every agent, such as the keys for S3
- *   authorities/<cluster>/   see authority-dir.ts
- *   operator/                the operator's own certificates, for PATINA_IDENTITY
- *   members/<cluster>/<name>/  the certificate of each host, kept so that it stays the same node
+ *   fleet.json                 the clusters, the checkpoint store and the hosts
+ *   checkpoint-key.json        the key of that store: see store-keys.ts
+ *   environment.json           variables for every agent, such as S3 credentials
+ *   authorities/<cluster>/     the cluster's CA: see authority-dir.ts
+ *   operator/                  the operator's own certificates, for PATINA_IDENTITY
+ *   members/<cluster>/<name>/  each host's certificate, kept so that the host keeps its node id
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -32,37 +35,46 @@ export const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 
 const machine = z.object({
   cluster: z.string(),
-  /** Unique in its cluster. The worker's name in a region. */
+  /** The host's name, which is unique in its cluster. In a region, this is the worker name. */
   name: z.string(),
-  /** A DNS name or an IP address, as all other hosts reach it. */
+  /** The DNS name or IP address at which other hosts reach this host. */
   address: z.string(),
-  /** Where commands reach its API, if its configuration was changed to another port. */
+  /** The URL of the host's API, if its configuration was changed to another port. */
   api: z.url().optional(),
-  /** A router on a worker's host, which has other ports and its own user. */
+  /** Set for a router that shares a worker's host, and therefore uses different ports and its own Unix user. */
   shares_host: z.literal(true).optional(),
-  /** A router whose configuration has its name. One that 0.4.0 added stays without it, because it may own rows under its node id. */
+  /**
+   * Set for a router whose configuration includes its name. A router added by 0.4.0 stays unnamed, because it may own
+   * rows under its node id.
+   */
   named: z.literal(true).optional(),
-  /** It gives certificates to hosts that enrol. */
+  /** Whether this worker issues certificates to hosts that enrol. */
   signer: z.boolean().optional(),
-  /** How long its certificates are valid, if not the usual time. */
+  /** The lifetime of the host's certificates, if it differs from the default. */
   days: z.number().positive().optional(),
 });
 
 export const planSchema = z.object({
   regions: z.array(z.string()),
-  /** Regions whose authorities the global hosts have to delete. */
+  /** The retired regions, whose CA certificates the routers must delete. */
   retired: z.array(z.string()).default([]),
-  /** Their hosts, which return if such a region is added again. */
+  /** The hosts of retired regions. They are listed again if their region is added back. */
   retired_machines: z.array(machine).optional(),
   locations: z.record(z.string(), z.object({ lat: z.number(), lon: z.number() })).default({}),
   checkpoints: z.string().optional(),
-  /** The store for which the directory has had a key, so that a missing key file is noticed. Commands of 0.4.0 drop this. */
+  /**
+   * The URL of the store for which this directory has had a key, so that a lost key file is noticed. Commands of 0.4.0
+   * drop this field.
+   */
   sealed_store: z.string().optional(),
   /** Which checkpoints the agents delete. */
   retention: checkpointConfigSchema.shape.retention.unwrap().optional(),
-  /** Operators' tokens need a signature. Fleets of earlier releases have tokens without one, and so lack this. */
+  /**
+   * Whether `operate` tokens must be signed. Fleets created by earlier releases lack this setting, because they have
+   * unsigned tokens.
+   */
   signed_operators: z.boolean().optional(),
-  /** The operator's statement that the only region is the whole fleet. */
+  /** Set if the operator has declared that the fleet is a single region without routers. */
   standalone: z.boolean().optional(),
   /** Regions that ran before the fleet had routers. */
   existing_regions: z.array(z.string()).optional(),
@@ -128,14 +140,14 @@ export class FleetDir {
     const document = readJsonFile(file, { code: "config-invalid" });
     try {
       const plan = planSchema.parse(document);
-      // Commands of 0.4.0 drop the mark when they rewrite the file.
+      // `shares_host` is derived again, because commands of 0.4.0 drop it when they rewrite the file.
       return { ...plan, machines: plan.machines.map((it) => markedIfSharing(it, plan.machines)) };
     } catch (cause) {
       throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, { cause });
     }
   }
 
-  /** The fleet as commands reach it. */
+  /** Returns the agents' URLs, the store and the credentials, in the form that commands use to contact the fleet. */
   agents(): Fleet {
     const { regions, machines, checkpoints } = this.read();
     const agentsIn = (cluster: string): FleetAgent[] =>
@@ -145,21 +157,25 @@ export class FleetDir {
     return { regions: byRegion, global: agentsIn(GLOBAL_CLUSTER), checkpoints, ...key, identity: this.operator };
   }
 
-  /** Also records that the store has a key, so that `storeKey` can tell a lost key from none. */
+  /**
+   * Saves the plan. It also records whether the store has a key, so that `storeKey` can tell a lost key from a store
+   * that never had one.
+   */
   write(plan: FleetPlan): void {
     const sealed = existsSync(this.keys.path) ? plan.checkpoints : plan.sealed_store;
     writePublic(join(this.dir, "fleet.json"), `${JSON.stringify({ ...plan, sealed_store: sealed }, undefined, 2)}\n`);
   }
 
-  /** Makes the key that was prepared for the fleet's store the present one. `store` is the URL in its normal form. */
+  /** Makes the key that was prepared for `store` the current key. The URL must be normalised. */
   adoptKey(store: string): void {
     this.keys.adopt(store);
     this.write(this.read());
   }
 
   /**
-   * The key for host files; undefined if the store has none. Throws `sealing-mismatch` if the store should have a key that is not in its
-   * place, since hosts without it would write plain checkpoints.
+   * Returns the checkpoint key to put in join bundles, or undefined if the store has none. Throws `sealing-mismatch` if
+   * the store should have a key that is missing or was never adopted, because hosts would then write unprotected
+   * checkpoints.
    */
   storeKey(): KeyRing | undefined {
     const { checkpoints, sealed_store: sealed, machines, retired_machines: retired = [] } = this.read();
@@ -179,7 +195,10 @@ export class FleetDir {
     });
   }
 
-  /** Undefined if the fleet has never had any. Throws `config-invalid` for a damaged file. */
+  /**
+   * Returns the variables saved by `fleet init --env`, or undefined if there have never been any. Throws
+   * `config-invalid` for a damaged file.
+   */
   variables(): Variables | undefined {
     const file = join(this.dir, "environment.json");
     if (!existsSync(file)) return undefined;
@@ -194,7 +213,7 @@ export class FleetDir {
     writeSecret(join(this.dir, "environment.json"), `${JSON.stringify(variables, undefined, 2)}\n`);
   }
 
-  /** Adds the regions that are missing. The others, and all keys, stay as they are. */
+  /** Applies the settings and adds any missing regions. Existing regions and keys are kept. */
   async init(regions: readonly string[], settings: Settings): Promise<FleetPlan> {
     const plan = this.planWith(regions, settings);
     const listed = this.isNew ? [] : [GLOBAL_CLUSTER, ...this.read().regions];
@@ -204,7 +223,10 @@ export class FleetDir {
     return plan;
   }
 
-  /** What `init` would write. Throws `bad-request` if that fleet cannot be standalone. */
+  /**
+   * Returns the plan that `init` would write. Throws `bad-request` if it is standalone but has routers or several
+   * regions.
+   */
   planWith(
     regions: readonly string[],
     { checkpoints, retention, locations, standalone, dns, register }: Settings,
@@ -234,7 +256,7 @@ export class FleetDir {
     return plan;
   }
 
-  /** The region's keys and hosts stay in the directory, so `init` can take this back. */
+  /** Retires a region. Its keys and hosts stay in the directory, so that `init` can bring it back. */
   retire(region: string): FleetPlan {
     const before = this.read(region);
     const plan = {
@@ -254,12 +276,15 @@ export class FleetDir {
     return openAuthorityDir(this.authorityDir(cluster));
   }
 
-  /** The certificates of a cluster's authorities, as PEM. */
+  /** Returns a cluster's trusted CA certificates, as PEM. */
   trusted(cluster: string): string {
     return readFileSync(join(this.authorityDir(cluster), "ca.crt"), "utf8");
   }
 
-  /** Its key lies beside the authority's, so a shorter certificate would protect nothing. */
+  /**
+   * Issues the operator's client certificate for as long as the CA is valid. Its key is stored beside the CA's key, so
+   * a shorter lifetime would add no protection.
+   */
   async renewOperator(cluster: string): Promise<void> {
     await issueClient(this.operator, await this.authority(cluster), {
       name: "operator",
@@ -272,13 +297,13 @@ export class FleetDir {
     return join(this.dir, "members", cluster, name);
   }
 
-  /** Undefined if its certificate is missing. */
+  /** Returns the node id in the host's certificate, or undefined if the certificate is missing. */
   nodeOf(machine: Machine): string | undefined {
     const { cert } = memberPathsIn(this.memberDir(machine));
     return existsSync(cert) ? memberNameOf(readCertificate(readFileSync(cert, "utf8"), cert))?.node : undefined;
   }
 
-  /** A host that is added under this name later gets a new key, and is a new node. */
+  /** Deletes the host's certificate and key. A host that is later added under this name becomes a new node. */
   forgetKey(machine: Machine): void {
     removeDurably(this.memberDir(machine));
   }
@@ -287,7 +312,10 @@ export class FleetDir {
     return join(this.dir, "authorities", cluster);
   }
 
-  /** An interrupted `init` may have made the authority of a cluster that is not listed yet, and not the operator's certificate. */
+  /**
+   * Creates a cluster's CA and operator certificate if necessary. An interrupted `init` may have created only the CA,
+   * for a cluster that the plan does not list yet.
+   */
   async #ensureAuthority(cluster: string, isListed: boolean): Promise<void> {
     const dir = this.authorityDir(cluster);
     if (!isAuthorityDir(dir)) await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: false });
@@ -296,7 +324,10 @@ export class FleetDir {
   }
 }
 
-/** The directory cannot tell whether the hosts have written plain checkpoints since, so the operator has to choose. */
+/**
+ * The error for a key that was prepared but never made current. The directory does not show whether hosts have written
+ * unprotected checkpoints since, so the operator has to decide how to continue.
+ */
 function unadoptedKey({ dir }: FleetDir, url: string, path: string): AppError {
   const moveTo = (store: string): string => `patina fleet move-store --dir ${dir} ${store}`;
   return new AppError(

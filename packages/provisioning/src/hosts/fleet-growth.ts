@@ -1,11 +1,18 @@
-/** The rules for adding hosts and regions: which agents may share a host, and when a fleet is standalone. */
+/**
+ * Holds the rules that `patina fleet` applies when it adds hosts and regions to the fleet's plan (`fleet.json`). A host
+ * can run at most one worker and one router, and a router on a worker's host gets different ports. A standalone fleet
+ * has exactly one region and no routers, and stops being standalone when its first router is added.
+ */
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { FleetPlan, Machine } from "./fleet-dir.js";
 
 const isRouter = ({ cluster }: Machine): boolean => cluster === GLOBAL_CLUSTER;
 
-/** Throws `bad-request` unless the plan may be standalone, or is not. `wasStandalone` chooses the remedy. */
+/**
+ * Throws `bad-request` if the plan is standalone but has routers, or does not have exactly one region. `wasStandalone`
+ * selects the hint.
+ */
 export function checkStandalone({ standalone, regions, machines }: FleetPlan, wasStandalone: boolean): void {
   if (standalone !== true) return;
   if (regions.length !== 1) {
@@ -25,7 +32,10 @@ export function checkStandalone({ standalone, regions, machines }: FleetPlan, wa
     });
 }
 
-/** Marks a router that is at a worker's address. It keeps the mark, and so its ports, after that worker is removed. */
+/**
+ * Sets `shares_host` on a router that has a worker's address. The flag is never cleared, so the router keeps its ports
+ * after that worker is removed.
+ */
 export function markedIfSharing(machine: Machine, all: readonly Machine[]): Machine {
   const isSharing = isRouter(machine) && all.some((it) => !isRouter(it) && it.address === machine.address);
   return isSharing ? { ...machine, shares_host: true } : machine;
@@ -36,12 +46,15 @@ export function collide(a: Machine, b: Machine): boolean {
   return a.address === b.address && (isRouter(a) === isRouter(b) || a.shares_host === b.shares_host);
 }
 
-/** Adds a host, or replaces the one with its name. The first router ends a standalone fleet. Throws `bad-request` for a taken address. */
+/**
+ * Returns the plan with the host added, or replaced if its name exists. Throws `bad-request` if another agent already
+ * uses the address.
+ */
 export function withMachine(plan: FleetPlan, wanted: Machine): { plan: FleetPlan; machine: Machine } {
   const before = plan.machines.find((it) => it.cluster === wanted.cluster && it.name === wanted.name);
   const isNamed = isRouter(wanted) && (before === undefined || before.named === true);
   const machine = markedIfSharing(isNamed ? { ...wanted, named: true } : wanted, plan.machines);
-  // A known host keeps its place, because the first hosts are everybody's seeds.
+  // An existing host keeps its position in the list, because a cluster's first hosts are its gossip seeds.
   const place = plan.machines.findIndex((it) => it === before);
   const taken = plan.machines.find((it, at) => at !== place && collide(it, machine));
   if (taken !== undefined) {

@@ -1,4 +1,8 @@
-/** Decides who may read the files in /etc/patina. On a shared host, the worker and the router each get only their own. */
+/**
+ * Sets the group and permissions of the files in /etc/patina during `patina join`. Agents run as unprivileged users,
+ * and must be able to read their configuration and keys. If a worker and a router share the host, each can read only
+ * its own secrets.
+ */
 import { chmodSync, chownSync, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf, must } from "@patina/base";
@@ -7,11 +11,14 @@ import { groupsOf, isSharedHost, ROUTER_USER, USER } from "./agent-user.js";
 
 const FOR_AGENTS = /^tls\b|\.toml$/;
 const FOR_THE_ROUTER = /^global\.|^tls\/(global|regions)(\/|$)/;
-/** Both agents pass through these directories. */
+/** Both agents need permission to traverse these directories. */
 const COMMON = ["", "tls"];
 const [GROUP, OTHERS] = [0o070, 0o007];
 
-/** Lets each agent's group read its configuration and keys. `join` writes them as root, with any umask. */
+/**
+ * Lets each agent's group read its configuration and keys. `join` writes these files as root, possibly with a
+ * restrictive umask.
+ */
 export function giveToAgents(etc: string): void {
   const isShared = isSharedHost();
   const groupOf = (user: string): number => must(groupsOf(user)[0], `the group of ${user}`);
@@ -29,7 +36,10 @@ export function giveToAgents(etc: string): void {
   }
 }
 
-/** systemd reads these files as root, so no agent needs access. A group keeps its access unless two agents share the host. */
+/**
+ * Makes the environment files private, since they may hold secrets. systemd reads them as root, so no agent needs
+ * access. Group access is tolerated unless two agents share the host.
+ */
 export function closeEnvironmentFiles(etc: string, isShared = isSharedHost()): Finding[] {
   const forbidden = isShared ? GROUP | OTHERS : OTHERS;
   const names = readdirSync(etc);

@@ -1,4 +1,8 @@
-/** Installs the registrar's flags and the agent's variables. Both may come from the fleet, but a host's own values take precedence. */
+/**
+ * Writes the two environment files that a host's systemd units read, during `patina join`. `CLUSTER.register.env` holds
+ * the flags for `patina register`, and `CLUSTER.env` holds the agent's variables. Both can receive fleet-wide values
+ * from the join bundle, but values set on the host itself take precedence.
+ */
 import { isUtf8 } from "node:buffer";
 import { existsSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
@@ -14,12 +18,18 @@ export type RegistrarFlags = "none" | "same" | "new";
 export const variablesSchema = z.record(z.string().regex(/^[A-Za-z_]\w*$/), z.string().regex(/^\P{Cc}+$/u));
 
 const FLAGS = "REGISTER_FLAGS=";
-/** Repeats the line that came from the fleet, so that a later change by hand can be told from it. */
+/**
+ * Starts a comment that repeats the line received from the fleet. If the two lines differ later, somebody has edited
+ * the flags by hand.
+ */
 const FROM_FLEET = "# From the fleet: ";
 const BEGIN = "# From the fleet. `patina join` replaces these lines.\n";
 const END = "# This host's own variables go below.\n";
 
-/** `own` are the flags of `join --register`. Without any flags, those of an earlier `join` stay. */
+/**
+ * Writes the registrar's flags. `own` comes from `join --register`, and always applies. `ofFleet` applies unless the
+ * host has its own flags already. With neither, the file is left as it is.
+ */
 export function installRegisterFlags(
   cluster: string,
   etc: string,
@@ -29,23 +39,30 @@ export function installRegisterFlags(
   const path = join(etc, `${cluster}.register.env`);
   const lines = existsSync(path) ? readFileSync(path, "utf8").split("\n") : [];
   const before = lines.findLast((line) => line.startsWith(FLAGS));
-  const words = own ?? (before === undefined || lines.includes(FROM_FLEET + before) ? ofFleet : undefined);
+  const followsFleet = before === undefined || lines.includes(FROM_FLEET + before);
+  const words = own ?? (followsFleet ? ofFleet : undefined);
   if (words === undefined) return lines.length === 0 ? "none" : "same";
   createServicesDir(etc, words);
   const flags = `${FLAGS}"${words.join(" ")}"`;
-  // The file may also have a token.
+  // Other lines are kept, since the file may also hold a token.
   const others = lines.filter((line) => line !== "" && !line.startsWith(FLAGS) && !line.startsWith(FROM_FLEET));
   writeSecret(path, [...(own === undefined ? [FROM_FLEET + flags] : []), flags, ...others, ""].join("\n"));
   return flags === before ? "same" : "new";
 }
 
-/** A missing directory elsewhere may be a volume that is not mounted yet. An empty one in its place would deregister its services. */
+/**
+ * Creates the `--services` directory, but only inside `etc`. A missing directory elsewhere may be a volume that is not
+ * mounted yet, and an empty one in its place would deregister its services.
+ */
 function createServicesDir(etc: string, words: readonly string[]): void {
   const dir = /--services[ =](\/\S+)/.exec(words.join(" "))?.[1];
   if (dir !== undefined && resolve(dir).startsWith(`${resolve(etc)}/`)) makeDirectoryDurably(dir);
 }
 
-/** `isNew`: the agent's variables have changed, so it needs a restart. Throws `config-invalid` for a file that it would damage. */
+/**
+ * Replaces the fleet's block of variables in the file. `isNew` means that the effective values changed, so the agent
+ * needs a restart. Throws `config-invalid` if the file is not UTF-8, because rewriting it would damage it.
+ */
 export function installVariables(path: string, ofFleet: Variables): { isNew: boolean; findings: Finding[] } {
   const bytes = existsSync(path) ? readFileSync(path) : Buffer.alloc(0);
   if (!isUtf8(bytes))
@@ -54,7 +71,7 @@ export function installVariables(path: string, ofFleet: Variables): { isNew: boo
   const [begin, end] = [before.indexOf(BEGIN), before.indexOf(END)];
   const own = begin === -1 || end < begin ? before : before.slice(0, begin) + before.slice(end + END.length);
   const lines = Object.entries(ofFleet).map(([name, value]) => `${name}="${value.replaceAll(/["\\`$]/g, "\\$&")}"\n`);
-  // systemd takes the last value of a name.
+  // The host's own lines come last, because systemd uses the last value of a variable.
   const text = lines.length === 0 ? own : BEGIN + lines.join("") + END + own;
   if (text !== before) writeSecret(path, text);
   const [old, now] = [

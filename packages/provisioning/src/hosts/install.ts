@@ -1,4 +1,8 @@
-/** Writes the files of a host to their places. A configuration that somebody has changed is kept. */
+/**
+ * Installs a join bundle for `patina join`, by writing the host's certificates, keys and configuration to disk. The
+ * configuration file starts with a checksum of its content. If the checksum no longer matches, somebody has edited the
+ * file, and it is not overwritten.
+ */
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { isIPv6 } from "node:net";
@@ -7,9 +11,9 @@ import { interfaceAddresses, removeDurably, writePublic, writeSecret, writeToget
 import { type MachineFile, PLACES } from "./machine-file.js";
 
 export interface Directories {
-  /** For the configuration and the keys. */
+  /** The directory for the configuration and the keys. */
   readonly etc: string;
-  /** For the database. */
+  /** The directory for the database. */
   readonly data: string;
 }
 
@@ -27,7 +31,7 @@ const IPV6_ONLY_SOCKETS = "/proc/sys/net/ipv6/bindv6only";
 
 export function installMachine({ cluster, config, files, removed }: MachineFile, directories: Directories): Installed {
   const [etc, data] = [resolve(directories.etc), resolve(directories.data)];
-  // An agent starts only if its certificate, its key and its authorities match.
+  // These files are replaced together, because an agent starts only if its certificate, key and CAs match.
   const ownDir = `tls/${cluster}`;
   const own = files.flatMap((file) => (dirname(file.path) === ownDir ? { ...file, name: basename(file.path) } : []));
   if (own.length > 0) writeTogether(join(etc, ownDir), cluster, own);
@@ -41,11 +45,14 @@ export function installMachine({ cluster, config, files, removed }: MachineFile,
   const forms = [text, text.replaceAll(EVERY_IPV4_ADDRESS, 'address = "[::]:')].map(marked);
   const [forIpv4 = "", forBoth = ""] = forms;
   writePublic(path, servesIpv6() ? forBoth : forIpv4);
-  // Another family alone waits for the next restart, so that a renewal of keys restarts no agent.
+  // A change of only the IP family does not count as new, so that renewing keys never restarts the agent.
   return { config: path, isKept: false, isNew: !forms.includes(before ?? "") };
 }
 
-/** Only the host knows its families: its name does not tell them. `::` serves both, unless the kernel is told otherwise. */
+/**
+ * Whether to listen on `::`. This is decided on the host, because its name does not reveal its IP families. `::` also
+ * serves IPv4, unless the kernel has `bindv6only` set.
+ */
 function servesIpv6(): boolean {
   const addresses = interfaceAddresses();
   const isExclusive = existsSync(IPV6_ONLY_SOCKETS) && readFileSync(IPV6_ONLY_SOCKETS, "utf8").trim() === "1";

@@ -1,4 +1,8 @@
-/** The file that makes a host a member: its configuration, certificate and keys. `patina fleet add` writes it, and `patina join` reads it. */
+/**
+ * Builds and reads join bundles. A join bundle is a JSON file, named `NAME.machine`, with everything that makes one
+ * host a member: its agent's configuration, its certificate and its keys. `patina fleet add` builds the bundle from the
+ * fleet directory, and `patina join` installs it on the host.
+ */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
@@ -19,16 +23,18 @@ import { apiOf, CLUSTER_NAME, type FleetDir, type FleetPlan, type Machine, ports
 import { variablesSchema } from "./host-settings.js";
 import { nextRound } from "./rotation.js";
 
-/** Members through which a new one joins. Agents remember the others. */
+/** The number of existing members that a new agent is configured to contact. It learns and remembers the others. */
 const SEEDS = 3;
-/** Workers of an existing region to which routers introduce themselves. The others learn of the routers from these. */
+/**
+ * When a standalone region gets routers, they introduce themselves to at most this many workers, which tell the others.
+ */
 const INTRODUCED_MAX = 16;
 const DNS_DOMAIN = "patina.internal";
 
-/** Where the files of a host are. The text stands for the directories that `join` chooses. */
+/** Placeholders in a bundle's configuration, which `join` replaces with the host's actual directories. */
 export const PLACES = { etc: "{etc}", data: "{data}" } as const;
 
-/** `join` runs as root, so no path may lead out of its directory. */
+/** `join` runs as root, so a path must not be able to escape the configuration directory. */
 const filePath = z.string().regex(/^tls\/[\w-]+\/[\w-]+\.\w+$/);
 
 const machineFile = z.strictObject({
@@ -36,7 +42,9 @@ const machineFile = z.strictObject({
   cluster: z.string().regex(CLUSTER_NAME),
   name: z.string(),
   config: z.string(),
-  /** Below the directory for configurations. Secrets are readable for the agent's user only. */
+  /**
+   * The files to write, relative to the configuration directory. Secret files are readable only by the agent's user.
+   */
   files: z.array(z.strictObject({ path: filePath, text: z.string(), secret: z.boolean() })),
   removed: z.array(filePath),
   // `join` of 0.4.0 refuses a file with any of these keys, so each is written only if the fleet uses it.
@@ -47,7 +55,10 @@ const machineFile = z.strictObject({
 
 export type MachineFile = z.infer<typeof machineFile>;
 
-/** The certificate is renewed if `isRenewed`, if it expires soon, and if the address or the authority has changed. */
+/**
+ * Builds a host's bundle. Its certificate is reissued if `isRenewed` is set, if it expires soon, or if the host's
+ * address or the CA has changed.
+ */
 export async function machineFileOf(
   fleet: FleetDir,
   plan: FleetPlan,
@@ -64,9 +75,9 @@ export async function machineFileOf(
   const { days = MEMBER_DAYS } = machine;
   const member = { role: isGlobal ? "global" : "regional", days, hosts: [address], isSigner } as const;
   if (!existsSync(cert)) await ensureMember(dir, authority, member);
-  // After the first round of a rotation, some hosts may not trust the new authority yet.
+  // Nothing is reissued after the first round of a rotation, because some hosts may not trust the new CA yet.
   else if (nextRound(fleet, cluster) !== "use") await (isRenewed ? renewMember : ensureMember)(dir, authority, member);
-  // Each tier recognizes the members of the other one by their authority.
+  // Routers and workers authenticate each other, so each tier gets the other tier's CA certificates.
   const pathOf = (other: string): string => `tls/${isGlobal ? "regions" : "routers"}/${other}.crt`;
   const others = isGlobal ? plan.regions : [GLOBAL_CLUSTER];
   const storeKey = ring && { name: keyFileNameOf(ring), text: textOfKeyRing(ring) };
@@ -75,7 +86,8 @@ export async function machineFileOf(
     { path: `tls/${cluster}/member.crt`, text: readFileSync(cert, "utf8"), secret: false },
     { path: `tls/${cluster}/member.key`, text: readFileSync(key, "utf8"), secret: true },
     ...(storeKey ? [{ path: `tls/${cluster}/${storeKey.name}`, text: storeKey.text, secret: true }] : []),
-    // Before the keyring, by which a rotation judges how far the enrolled hosts have come.
+    // These must precede the keyring, because a rotation takes a new keyring as proof that an enrolled host has the new
+    // files.
     ...(isSigner ? await signerFiles(fleet, { ...plan, checkpoint_key: storeKey?.text }, machine) : []),
     { path: `tls/${cluster}/keyring.json`, text: authority.keyring, secret: true },
     ...others.map((other) => ({ path: pathOf(other), text: fleet.trusted(other), secret: false })),
@@ -94,6 +106,7 @@ export async function machineFileOf(
   };
 }
 
+/** Returns the extra files that a signer needs to enrol other hosts: the signers' CA and a copy of the fleet's plan. */
 async function signerFiles(
   fleet: FleetDir,
   plan: FleetPlan & { readonly checkpoint_key: string | undefined },
@@ -101,7 +114,7 @@ async function signerFiles(
 ): Promise<MachineFile["files"]> {
   const { cluster } = machine;
   const copy = join(fleet.memberDir(machine), "signers.pem");
-  // As with its own certificate, a signer keeps the old authority until every host trusts the new one.
+  // As with its own certificate, a signer keeps the old CA until every host trusts the new one.
   if (!existsSync(copy) || nextRound(fleet, cluster) !== "use") {
     const { certificate, key } = must(await signersAuthorityIn(fleet.authorityDir(cluster)), "the signers' authority");
     writeSecret(copy, certificate + key);
@@ -113,23 +126,30 @@ async function signerFiles(
   ];
 }
 
-/** What a host that has enrolled installs below the directory for configurations. Its keys are in its data directory. */
+/**
+ * Builds the bundle for a host that enrolled with a token. It has only the configuration, because such a host keeps its
+ * keys in its data directory.
+ */
 export function enrolledFileOf(plan: FleetPlan, machine: Machine, keyName: string | undefined): MachineFile {
   const { cluster, name } = machine;
-  // Signers come first, as seeds: they were there when this host enrolled.
+  // Signers are sorted first so that they become the seeds, since they existed when this host enrolled.
   const machines = plan.machines.toSorted((a, b) => Number(b.signer === true) - Number(a.signer === true));
   const config = stringify(configOf({ ...plan, machines }, machine, keyName, `${PLACES.data}/${cluster}/tls`));
   return { patina: "machine 1", cluster, name, config, files: [], removed: [] };
 }
 
-/** `keyName`: the file with the store's key, among the host's keys. `renewed`: the directory of an enrolled host's keys. */
+/**
+ * Builds the agent's configuration. `keyName` is the file name of the checkpoint key. `enrolledKeysDir` is set only for
+ * a host that enrolled with a token.
+ */
 function configOf(plan: FleetPlan, machine: Machine, keyName: string | undefined, renewed?: string): object {
   const { machines, checkpoints, retention = "standard", locations, signed_operators: isSigned, dns } = plan;
   const { cluster, name, address, signer } = machine;
   const ports = portsOf(machine);
   const { etc, data } = PLACES;
   const isGlobal = cluster === GLOBAL_CLUSTER;
-  // `join` widens this on a host with IPv6. Agents cannot listen at `::` where the kernel lacks it.
+  // `join` changes 0.0.0.0 to `::` on a host with IPv6. `::` cannot be the default, because listening there fails on a
+  // kernel without IPv6.
   const everywhere = address.includes(":") ? "::" : "0.0.0.0";
   const tls = renewed ?? `${etc}/tls/${cluster}`;
   const seeds = machines.filter((each) => each.cluster === cluster).slice(0, SEEDS);
@@ -137,7 +157,7 @@ function configOf(plan: FleetPlan, machine: Machine, keyName: string | undefined
   const authorities =
     renewed === undefined ? `${etc}/tls/${isGlobal ? "regions" : "routers"}` : enrolledPaths(renewed).routers;
   const isStandalone = plan.standalone === true && routers.length === 0;
-  // Workers of 0.4.0 refuse this section.
+  // Other workers do not get this section, because workers of 0.4.0 reject it.
   const page = isGlobal || isStandalone ? { ui: { enabled: true } } : {};
   const key = keyName === undefined ? {} : { key_file: `${tls}/${keyName}` };
   return {
@@ -181,7 +201,7 @@ function existingRegionsOf({ existing_regions: regions = [], machines }: FleetPl
   return entries.length === 0 ? {} : { existing_regions: Object.fromEntries(entries) };
 }
 
-/** Throws `config-invalid`. */
+/** Reads a bundle from a file, or from standard input for `-`. Throws `config-invalid` if it is missing or invalid. */
 export async function readMachineFile(path: string): Promise<MachineFile> {
   const hint = "Name a file that `patina fleet add` has written.";
   if (path !== "-" && !existsSync(path)) throw new AppError("config-invalid", `there is no file ${path}`, { hint });

@@ -1,6 +1,7 @@
 /**
- * Replaces a cluster's authority and its key for datagrams, in three rounds of host files. No connection breaks, because every host
- * trusts the new keys before any host uses them. The keyring shows how far a rotation has come.
+ * Rotates a cluster's CA and its gossip encryption key, for `patina fleet rotate`. A rotation has three rounds, and the
+ * hosts install new join bundles after each. No connection breaks, because every host trusts the new keys before any
+ * host uses them. The progress of a rotation is not stored separately, but is derived from the keyring.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -25,7 +26,7 @@ import { createAuthorityDir, forgetReplaced } from "../tls/authority-dir.js";
 import { AUTHORITY_DAYS, validFor } from "../tls/validity.js";
 import { apiOf, type FleetDir, type Machine } from "./fleet-dir.js";
 
-/** `trust`: hosts accept the new keys. `use`: they use them. `forget`: they refuse the old ones. */
+/** After `trust`, hosts accept the new keys. After `use`, they use them. After `forget`, they reject the old keys. */
 export const ROUNDS = ["trust", "use", "forget"] as const;
 export type Round = (typeof ROUNDS)[number];
 
@@ -41,7 +42,7 @@ export function nextRound(fleet: FleetDir, cluster: string): Round {
   return ring.keys.length > 1 ? "forget" : "trust";
 }
 
-/** Changes the operator's directory. The hosts follow with their next files. */
+/** Applies a round to the fleet directory. The hosts change only when they install their next join bundles. */
 export async function beginRound(fleet: FleetDir, cluster: string, round: Round): Promise<void> {
   const dir = fleet.authorityDir(cluster);
   const ring = keyringOf(fleet, cluster);
@@ -56,13 +57,19 @@ export async function beginRound(fleet: FleetDir, cluster: string, round: Round)
   writeSecret(join(dir, "keyring.json"), formatKeyring(round === "use" ? useNewestKey(ring) : removeOldKeys(ring)));
 }
 
-/** The cluster's own hosts, and in rounds that change the trusted authorities also those of the other tier. */
+/**
+ * Returns the hosts that need a new bundle in this round: the cluster's own, and also the other tier's if the trusted
+ * CAs change.
+ */
 export function machinesIn(round: Round, cluster: string, machines: readonly Machine[]): Machine[] {
   const isOtherTier = (other: string): boolean => (other === GLOBAL_CLUSTER) !== (cluster === GLOBAL_CLUSTER);
   return machines.filter((each) => each.cluster === cluster || (round !== "use" && isOtherTier(each.cluster)));
 }
 
-/** Names the hosts that have not loaded the files of the round before. They are asked with a certificate of the new authority. */
+/**
+ * Describes the hosts that have not loaded the previous round's bundles. The requests use a certificate from the new
+ * CA, which also tests that each host trusts it.
+ */
 export async function machinesBehind(fleet: FleetDir, cluster: string, round: Round): Promise<string[]> {
   if (round === "trust") return [];
   const { regions, machines } = fleet.read();
@@ -77,7 +84,8 @@ export async function machinesBehind(fleet: FleetDir, cluster: string, round: Ro
       const metrics = await new PatinaClient(apiOf(machine), { timeoutMs: TIMEOUT_MS }).text("/metrics");
       return machine.cluster !== cluster || metrics.includes(loaded) ? [] : [`${machine.name}: has the old files`];
     } catch (thrown) {
-      // The other tier shows its metrics to no member of this cluster, but says so only if it trusts the certificate.
+      // A host of the other tier always denies this request. It responds with `right-missing` only if it trusts the
+      // certificate, so that error counts as success.
       const isTrusted = machine.cluster !== cluster && asAppError(thrown).code === "right-missing";
       return isTrusted ? [] : [`${machine.name}: ${messageOf(thrown)}`];
     }
@@ -85,7 +93,7 @@ export async function machinesBehind(fleet: FleetDir, cluster: string, round: Ro
   return [...problems, ...behind.flat()];
 }
 
-/** Signs for a URL with a certificate of the cluster's newest authority. */
+/** Returns a function that signs requests with a temporary member certificate from the cluster's newest CA. */
 async function asMemberOf(fleet: FleetDir, cluster: string): Promise<(url: string) => Promise<string>> {
   const { authority } = await fleet.authority(cluster);
   const member = { role: cluster === GLOBAL_CLUSTER ? "global" : "regional", node: newNodeId(), hosts: [] } as const;
@@ -93,7 +101,10 @@ async function asMemberOf(fleet: FleetDir, cluster: string): Promise<(url: strin
   return async (url) => signIdentity(pair, new URL(url).hostname, systemNow().wallMs);
 }
 
-/** The running members that the signers among `listed` know, and the fleet's directory does not. */
+/**
+ * Asks the signers among `listed` for running members that enrolled with a token, and so are not in the fleet
+ * directory.
+ */
 async function enrolledHosts(
   fleet: FleetDir,
   listed: readonly Machine[],

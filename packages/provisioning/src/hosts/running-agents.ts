@@ -1,6 +1,7 @@
 /**
- * Protects the agents that already run on a host from a host file that does not belong there. The full check comes only after the files are
- * written, which is too late: the running agent would fail at its next start.
+ * Protects the agents that are already running on a host from a join bundle that does not belong there, such as one for
+ * another node or with a port that is in use. `patina join` calls this before it writes anything. Its full check runs
+ * only after the files are written, when a wrong bundle would already break the running agent's next start.
  */
 import { X509Certificate } from "node:crypto";
 import { createSocket } from "node:dgram";
@@ -32,7 +33,7 @@ export function isAgentRunning(nodeDir: string): boolean {
   }
 }
 
-/** Undefined if the file can be installed without harm to a running agent. */
+/** Returns the conflict, or undefined if the bundle can be installed without harming a running agent. */
 export async function conflictOnHost(file: MachineFile, { etc, data }: Directories): Promise<Finding | undefined> {
   const { cluster } = file;
   const nodeDir = (of: string): string => join(data, of, "node");
@@ -40,7 +41,8 @@ export async function conflictOnHost(file: MachineFile, { etc, data }: Directori
   const running = installed.filter((it) => isAgentRunning(nodeDir(it)));
   if (running.includes(cluster)) return otherNode(file, nodeDir(cluster)) ?? (await unusableDns(file, etc));
   const neighbour = running.find((it) => (it === GLOBAL_CLUSTER) !== (cluster === GLOBAL_CLUSTER));
-  // An agent that was installed earlier, or has settings of its own, may use other ports than its host file names.
+  // An agent that was installed earlier, or has local settings, may not use the ports in its bundle, so they are not
+  // tested.
   if (neighbour === undefined || installed.includes(cluster) || hasOwnAddress(etc, cluster, "gossip")) return undefined;
   const address = listenersIn(file.config).gossip?.address;
   if (address === undefined || (await bindFailure(address))?.code !== "EADDRINUSE") return undefined;
@@ -94,7 +96,7 @@ function listenersIn(toml: string): z.infer<typeof listeners> {
   }
 }
 
-/** Gossip and the DNS both need their UDP port. */
+/** Tries to bind the address, and returns the error if that fails. It tests UDP, which both gossip and DNS need. */
 async function bindFailure(address: string): Promise<NodeJS.ErrnoException | undefined> {
   const { host, port } = parseAddress(address);
   const socket = createSocket(isIPv6(host) ? "udp6" : "udp4");

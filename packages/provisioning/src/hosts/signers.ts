@@ -1,4 +1,8 @@
-/** The operator's side of enrolment: a region's signers, and the tokens with which hosts join it. */
+/**
+ * Prepares a region for enrolment, in which hosts join without an individual join bundle. A new host presents a join
+ * token to a signer, which is a worker that issues certificates from a separate signers' CA. This file is the
+ * operator's side: it creates that CA and the join tokens from the fleet directory.
+ */
 import { X509Certificate } from "node:crypto";
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/operator";
@@ -8,18 +12,20 @@ import { createSignersAuthority, signersAuthorityIn } from "../tls/authority-dir
 import { apiOf, type FleetDir, type Machine } from "./fleet-dir.js";
 import { machinesIn, nextRound } from "./rotation.js";
 
-/** More are refused, so that an application stays within a signer's limit. */
+/** The maximum number of networks in a token. It keeps an enrolment request within the signer's size limit. */
 const NETWORKS_MAX = 32;
 
 /**
- * Prepares for a new signer, and returns the hosts that then need new files: for the region's first signer all that must trust
- * the signers' authority, and later the other signers, which tell the hosts of the new one.
+ * Prepares the directory for a new signer, and returns the hosts that need new join bundles. For a region's first
+ * signer, these are all hosts that must trust the signers' CA. Later it is only the other signers, which tell enrolled
+ * hosts about the new one.
  */
 export async function prepareSigner(fleet: FleetDir, region: string): Promise<Machine[]> {
   assertReady(fleet, region);
   const dir = fleet.authorityDir(region);
   if ((await signersAuthorityIn(dir)) === undefined) await createSignersAuthority(dir);
-  await fleet.renewOperator(region); // Commands call enrolled hosts too.
+  // The operator must also trust the signers' CA, because commands call enrolled hosts.
+  await fleet.renewOperator(region);
   const signers = signersOf(fleet, region);
   return signers.length > 0 ? signers : machinesIn("trust", region, fleet.read().machines);
 }
@@ -27,13 +33,13 @@ export async function prepareSigner(fleet: FleetDir, region: string): Promise<Ma
 export interface NewJoinToken {
   readonly id: string;
   readonly token: string;
-  /** Unix ms. No token outlasts its authority. */
+  /** When the token expires, in Unix milliseconds. This is never later than the CA's expiry. */
   readonly expiresMs: number;
   /** The URLs of the region's signers. */
   readonly signers: readonly string[];
 }
 
-/** Needs no running agent. */
+/** Creates a join token by signing it with the region's CA. No agent has to be running. */
 export async function createJoinToken(
   fleet: FleetDir,
   region: string,

@@ -1,19 +1,30 @@
-/** Follows the start of this host's agent, which may wait for its store without end. */
+/**
+ * Watches this host's agent while `patina join` starts it. An agent without usable data waits indefinitely for its
+ * checkpoint store, and writes the reason to disk. This file shows that reason to the operator, and gives up after a
+ * time limit, so that `join` does not hang silently.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import { readWait } from "@patina/data-dir";
 import { monotonicMs } from "@patina/system";
 
 export interface Patience {
-  /** Counts only while the agent waits. A restore may take any time. */
+  /**
+   * How long the agent may wait for its store. Time spent restoring does not count, since a restore can take
+   * arbitrarily long.
+   */
   readonly waitMs: number;
+  /** Prints a message for the operator. */
   readonly tell: (text: string) => void;
 }
 
 const LOOK_EVERY_MS = 250;
 const TELL_AGAIN_AFTER_MS = 60_000;
 
-/** Tells why the agent waits until `started` settles, and throws its error. Returns `not-ready` once the patience is over. */
+/**
+ * Reports why the agent is waiting, until `started` settles. Throws if `started` rejects. If `waitMs` runs out first,
+ * returns a `not-ready` error.
+ */
 export async function watchStart(
   started: Promise<unknown>,
   nodeDir: string,

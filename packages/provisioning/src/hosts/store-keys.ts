@@ -1,10 +1,12 @@
 /**
- * The key files in a fleet's directory. `fleet.json` does not name them, since commands of earlier releases drop the keys that they do
- * not know when they rewrite it.
+ * Manages the key files for signed or encrypted checkpoint stores in the operator's fleet directory. A new key is first
+ * prepared under a name for its store, and is adopted as the current key once the fleet uses that store. The files are
+ * found by name rather than through `fleet.json`, because earlier releases drop unknown fields when they rewrite that
+ * file.
  *
- *   checkpoint-key.json             that of the present store, if it is signed or encrypted
- *   checkpoint-key.for-<id>.json    that of a store to which a move has begun; the id is a hash of its URL
- *   former-checkpoint-<id>.json     those of former stores
+ *   checkpoint-key.json             the current store's key
+ *   checkpoint-key.for-<id>.json    the key prepared for a new store, where the id is a hash of its URL
+ *   former-checkpoint-<id>.json     the keys of former stores
  */
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
@@ -21,7 +23,7 @@ export class StoreKeys {
     this.path = join(dir, "checkpoint-key.json");
   }
 
-  /** Throws `config-invalid` for a damaged file. */
+  /** Returns the current key, if there is one. Throws `config-invalid` for a damaged file. */
   present(): KeyRing | undefined {
     return ringIn(this.path);
   }
@@ -30,15 +32,22 @@ export class StoreKeys {
     return ringIn(this.pathFor(store));
   }
 
-  /** Call it before anything is sealed with the key, so that an interruption cannot lose it. */
+  /**
+   * Saves a key for a new store. Call it before anything is signed or encrypted with the key, so that an interruption
+   * cannot lose the key.
+   */
   prepare(store: string, ring: KeyRing): void {
     writeSecret(this.pathFor(store), textOfKeyRing(ring));
   }
 
-  /** Makes the key that was prepared for this store the present one, if there is one. */
+  /**
+   * Makes the key prepared for this store the current one, and keeps the previous key as a former key. Does nothing if
+   * no key was prepared.
+   */
   adopt(store: string): void {
     const [before, next] = [this.present(), this.prepared(store)];
     if (next === undefined) return;
+    // `names` survives a rotation, so it differs only between unrelated keys.
     if (before !== undefined && before.names !== next.names)
       writeSecret(join(this.#dir, `former-${keyFileNameOf(before)}`), textOfKeyRing(before));
     moveDurably(this.pathFor(store), this.path);

@@ -1,4 +1,8 @@
-/** Starts an agent and its companions with systemd, by the units that come with Patina. They run the programs of this installation with this Node. */
+/**
+ * Installs and starts Patina's systemd units for `patina join`. A router has only its agent's unit. A worker also has a
+ * unit that drains it at shutdown, and optionally one for its registrar. The units are copied from `infra/systemd`,
+ * with their paths changed to this installation and this Node binary.
+ */
 import { execFile, execFileSync } from "node:child_process";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
@@ -17,9 +21,12 @@ import { type Patience, watchStart } from "./start-watch.js";
 import { dropInText, writingKeys, writtenDirs } from "./unit-paths.js";
 
 const UNITS = "/etc/systemd/system";
-/** The Debian package has its units here. They follow its upgrades, unlike a unit with the paths of this release. */
+/**
+ * The Debian package installs its units here. They are not overridden, because package upgrades update them, whereas a
+ * copy would keep this release's paths.
+ */
 const PACKAGED_UNITS = "/lib/systemd/system";
-/** The directories that the units name. */
+/** The default directories, which are hard-coded in the units. */
 export const USUAL: Directories = { etc: "/etc/patina", data: "/var/lib/patina" };
 const ROUTER_DROP_IN_TEXT = `# Written by \`patina join\`, because this router shares its host with a worker.
 [Service]
@@ -31,7 +38,7 @@ export function hasSystemd(): boolean {
   return existsSync("/run/systemd/system");
 }
 
-/** Creates the user of the units, unless a package has done that. */
+/** Creates the system user that the units run as, unless it already exists. */
 export function createUser(name = USER): void {
   try {
     if (!hasUser(name)) execFileSync("useradd", ["--system", "--user-group", "--shell", "/usr/sbin/nologin", name]);
@@ -41,7 +48,10 @@ export function createUser(name = USER): void {
   }
 }
 
-/** Lets the router run as its own user, who joins the group through which the worker uses a shared directory. Needs root. */
+/**
+ * Makes a router on a worker's host run as its own user. That user joins the groups through which the worker accesses
+ * shared directories, such as a checkpoint store. Needs root.
+ */
 export function separateRouter(config: string, env: NodeJS.ProcessEnv): void {
   createUser(ROUTER_USER);
   writePublic(ROUTER_DROP_IN, ROUTER_DROP_IN_TEXT);
@@ -76,20 +86,21 @@ export interface Changes {
 export interface Unit {
   readonly file: string;
   readonly service: string;
-  /** For this installation. */
+  /** The content of the unit file, with this installation's paths. */
   readonly text: string;
   /** The arguments of `systemctl` that start it. */
   readonly start: readonly string[];
 }
 
-/** The units of a host, in the order of their start: the agent's is the first. */
+/** Returns a host's units in the order in which they start, beginning with the agent's. */
 export function unitsOf(cluster: string, { isNew, registrar }: Changes): [Unit, ...Unit[]] {
   const start = isNew ? "restart" : "start";
   if (cluster === GLOBAL_CLUSTER) return [unitOf("patina-global", "", [start])];
   return [
     unitOf("patina-regional@", cluster, [start]),
     ...(registrar === "none" ? [] : [unitOf("patina-register@", cluster, [registrar === "new" ? "restart" : "start"])]),
-    // A restart would drain the worker. It starts after the boot, which may be waiting for this very command.
+    // This unit is never restarted, because stopping it drains the worker. It needs `--no-block` because it starts only
+    // after the boot, which may itself be waiting for this command.
     unitOf("patina-drain@", cluster, ["start", "--no-block"]),
   ];
 }
@@ -104,8 +115,9 @@ function unitOf(name: string, instance: string, start: readonly string[]): Unit 
 }
 
 /**
- * Starts the host's units, now and after each boot, and returns when the agent has started. A running agent loads new keys itself, so only
- * a new configuration restarts it. Needs root, and the user of `createUser`. Throws `not-ready` if the agent waits too long for its store; all units then start after it.
+ * Enables and starts the host's units, and returns the agent's service name once it has started. A running agent
+ * reloads its keys itself, so it is restarted only for a new configuration. Needs root, and the user from `createUser`.
+ * Throws `not-ready` if the agent waits too long for its store, in which case the other units stay queued behind it.
  */
 export async function startService(
   cluster: string,
@@ -136,7 +148,7 @@ export async function startService(
     for (const unit of units) {
       ({ service } = unit);
       execFileSync("systemctl", ["enable", service], { stdio: "ignore" });
-      // `systemctl enable` syncs nothing, and neither does a change of group. The next boot needs both.
+      // Neither `systemctl enable` nor a change of group is synced to disk, but both must survive a power failure.
       for (const dir of [UNITS, etc]) syncTreeToDisk(dir);
       if (service === agent) waiting = await startAgent(unit, join(data, cluster, "node"), patience);
       // The other units are ordered after the agent, so their start would wait with it.
@@ -153,13 +165,19 @@ export async function startService(
   return agent;
 }
 
-/** The unit's start goes on without the `systemctl` that has asked for it. */
+/**
+ * Starts the agent's unit and watches it. Killing `systemctl` afterwards only ends the wait, and systemd continues the
+ * start.
+ */
 async function startAgent({ start }: Unit, nodeDir: string, patience: Patience): Promise<AppError | undefined> {
   const started = promisify(execFile)("systemctl", start);
   return watchStart(started, nodeDir, patience).finally(() => started.child.kill());
 }
 
-/** True if it replaces another text. The first one waits for the next restart, so that a renewal of keys restarts no agent of an earlier release. */
+/**
+ * Writes the drop-in, and returns true if an existing one changed. A first drop-in returns false, so that renewing keys
+ * does not restart an agent that an earlier release installed.
+ */
 function installDropIn(service: string, text: string): boolean {
   const path = join(UNITS, `${service}.service.d`, "patina-paths.conf");
   const before = existsSync(path) ? readFileSync(path, "utf8") : text;

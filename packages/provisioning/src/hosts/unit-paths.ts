@@ -1,9 +1,13 @@
-/** The units let an agent write to two directories only. A drop-in adds the other places that its configuration and its installation need. */
+/**
+ * Generates the systemd drop-in that opens an agent's sandbox to the paths that it needs. Patina's units allow writes
+ * to only two directories, and hide home and temporary directories. `patina join` installs this drop-in so that, for
+ * example, a checkpoint store in /mnt or a Node binary in a home directory still works.
+ */
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { z } from "zod";
 
-/** The keys of a configuration that name a place to write to. */
+/** The configuration keys that name a path to which the agent writes. */
 export const writingKeys = z.looseObject({
   node_dir: z.string(),
   checkpoint: z.looseObject({ store: z.string() }).optional(),
@@ -19,7 +23,10 @@ export function isHiddenByUnits(path: string): boolean {
   return IN_A_HOME.test(path) || TEMPORARY.test(path);
 }
 
-/** The directories that the agent writes to. A restore renames the node's directory, and so needs the one above. */
+/**
+ * Returns the directories that the agent writes to. The parent of `node_dir` is needed because a restore renames that
+ * directory.
+ */
 export function writtenDirs({ node_dir: nodeDir, checkpoint, api, corrosion }: z.infer<typeof writingKeys>): string[] {
   const sockets = [/^unix:(.+)/.exec(api.local?.address ?? "")?.[1], corrosion?.admin_socket];
   const store = checkpoint?.store.startsWith("file:") === true ? [fileURLToPath(checkpoint.store)] : [];
@@ -41,7 +48,7 @@ export function dropInText(written: readonly string[], programs: readonly string
       written.filter((path) => !isHiddenByUnits(path)),
       "-",
     ),
-    // An empty file system takes the place of the home directories, and shows only these.
+    // This replaces the home directories with an empty file system, in which only the paths bound below are visible.
     ...([...written, ...programs].some((path) => IN_A_HOME.test(path)) ? ["ProtectHome=tmpfs"] : []),
     ...line("BindPaths", written.filter(isHiddenByUnits)),
     ...line("BindReadOnlyPaths", programs.filter(isHiddenByUnits)),

@@ -1,10 +1,12 @@
 /**
- * The directory of a cluster's certificate authority. Anyone who has it can create members, so keep it off their hosts.
+ * Creates and reads the directory of a cluster's certificate authority (CA), for `patina tls` and `patina fleet`.
+ * Anyone who has this directory can create members, so it must be kept off the agents' hosts. A region can also have a
+ * second CA for its signers, the workers that issue certificates to enrolling hosts.
  *
- *   ca.crt         the authorities that members trust: the present one first, then the one it replaced
- *   ca.key         signs certificates
- *   signers.pem    in a region with signers: their authority and its key. ca.crt has its certificate too
- *   keyring.json   the keys that encrypt datagrams, the same for every member
+ *   ca.crt         the CA certificates that members trust: the current one first, then the one it replaced
+ *   ca.key         the private key that signs certificates
+ *   signers.pem    the signers' CA certificate and key, if any. That certificate is also in ca.crt.
+ *   keyring.json   the keys that encrypt gossip datagrams, which all members share
  */
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
@@ -46,17 +48,20 @@ export interface AuthorityDir {
 export interface NewAuthority {
   readonly cluster: string;
   readonly days: number;
-  /** Replaces an existing authority. Its certificate stays trusted, so that members can switch one by one. */
+  /** Whether to replace an existing CA. Its certificate stays trusted, so that members can switch one by one. */
   readonly replace: boolean;
-  /** The keyring of a rotation's first round. It arrives together with the new authority, and the signers get a new one too. */
+  /**
+   * Set in the first round of a rotation. This keyring is written together with the new CA, and the signers' CA is
+   * replaced too.
+   */
   readonly rotatedKeyring?: string;
 }
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/;
 
 /**
- * Throws `data-dir-not-empty` if an authority exists and `replace` is false. A replacement needs only the certificate of the
- * old authority, since a lost key is a reason to replace it.
+ * Creates a CA. Throws `data-dir-not-empty` if one exists and `replace` is false. A replacement needs only the old CA's
+ * certificate, since a lost key is one reason to replace it. `takesOver` says whether a CA was replaced.
  */
 export async function createAuthorityDir(
   dir: string,
@@ -97,7 +102,9 @@ export async function createAuthorityDir(
   return { ...(await openAuthorityDir(dir)), takesOver: before !== undefined };
 }
 
-/** The signers' authority; undefined in a cluster that never had a signer. Throws `config-invalid`. */
+/**
+ * Returns the signers' CA, or undefined if the cluster never had a signer. Throws `config-invalid` for a damaged file.
+ */
 export async function signersAuthorityIn(dir: string): Promise<Authority | undefined> {
   const { signers } = pathsIn(dir);
   return existsSync(signers)
@@ -105,12 +112,13 @@ export async function signersAuthorityIn(dir: string): Promise<Authority | undef
     : undefined;
 }
 
-/** Makes the signers an authority that ends with the operator's. An earlier one stays trusted. */
+/** Creates a signers' CA that expires together with the cluster's CA. An earlier signers' CA stays trusted. */
 export async function createSignersAuthority(dir: string): Promise<void> {
   const { crt, signers } = pathsIn(dir);
   const { authority, trusted } = await openAuthorityDir(dir);
   const made = await newSignersAuthority(authority.cluster, authority.certificate);
-  writePublic(crt, `${trusted.trimEnd()}\n${made.certificate}`); // First: a certificate without a key does no harm.
+  // This is written first, because an interruption then leaves only a certificate without a key, which is harmless.
+  writePublic(crt, `${trusted.trimEnd()}\n${made.certificate}`);
   writeSecret(signers, made.certificate + made.key);
 }
 
@@ -119,7 +127,7 @@ async function newSignersAuthority(cluster: string, operators: string): ReturnTy
   return createAuthority(cluster, validity, newNodeId(), "signers");
 }
 
-/** Leaves only the present authorities in `ca.crt`. */
+/** Removes the replaced CAs from `ca.crt`. */
 export async function forgetReplaced(dir: string): Promise<void> {
   const present = [(await openAuthorityDir(dir)).authority, await signersAuthorityIn(dir)];
   writePublic(pathsIn(dir).crt, present.map((each) => each?.certificate ?? "").join(""));
@@ -129,7 +137,7 @@ export function isAuthorityDir(dir: string): boolean {
   return existsSync(pathsIn(dir).crt);
 }
 
-/** Throws `config-invalid`. */
+/** Throws `config-invalid` if a file is missing or damaged. */
 export async function openAuthorityDir(dir: string): Promise<AuthorityDir> {
   const { crt, key, keyring } = pathsIn(dir);
   if (!existsSync(crt)) {

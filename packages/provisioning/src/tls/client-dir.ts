@@ -1,6 +1,8 @@
 /**
- * A person's directory of certificates, one per cluster: `<cluster>.crt`, `<cluster>.key` and the authority, `<cluster>.ca.crt`.
- * `<cluster>.replaced` lists the serial numbers of the earlier certificates, which stay valid and have to be revoked with it.
+ * Issues client certificates into a user's identity directory, which commands find through PATINA_IDENTITY. For each
+ * cluster, the directory holds `<cluster>.crt`, `<cluster>.key` and the CA certificate `<cluster>.ca.crt`. Reissuing a
+ * certificate does not invalidate the earlier ones, so `<cluster>.replaced` lists their serial numbers for `patina
+ * revoke` to revoke as well.
  */
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
@@ -19,7 +21,10 @@ export interface NewClient {
 
 const NAME = /^[\w.@-]{1,64}$/;
 
-/** Replaces an earlier certificate for the same cluster. Returns the name in the certificate, and its end. */
+/**
+ * Issues a certificate, replacing any earlier one for the same cluster. Returns the identity in the certificate and its
+ * expiry.
+ */
 export async function issueClient(
   dir: string,
   { authority, trusted }: AuthorityDir,
@@ -50,13 +55,16 @@ export function replacedSerials(certificate: string): string[] {
 
 const listBeside = (certificate: string): string => `${certificate.replace(/\.crt$/, "")}.replaced`;
 
-/** The certificate of another person starts a new list. */
+/**
+ * Adds the certificate at `path` to the list of replaced ones. If it was issued under a different name, the list is
+ * cleared instead.
+ */
 function noteReplaced(path: string, name: string): void {
   let earlier: X509Certificate;
   try {
     earlier = new X509Certificate(readFileSync(path));
   } catch {
-    return; // There is none, or a damaged one that the new certificate is meant to replace.
+    return; // There is no earlier certificate, or it is damaged and about to be replaced.
   }
   const serials =
     clientNameOf(earlier)?.name === name ? [...replacedSerials(path), earlier.serialNumber.toLowerCase()] : [];

@@ -1,8 +1,9 @@
 /**
- * The directory with all that a member needs on its host:
+ * Issues and renews the certificate that makes an agent a member of its cluster. `patina tls`, `patina fleet` and
+ * `patina dev` use this to fill a directory with all the key material that one agent needs:
  *
- *   member.crt · member.key      its certificate, which names its node, and its key
- *   ca.crt · keyring.json        copies of the authority's files
+ *   member.crt, member.key    the member's certificate, which contains its node id, and its private key
+ *   ca.crt, keyring.json      copies of the cluster's CA certificates and gossip keys
  */
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
@@ -24,11 +25,14 @@ import { DAY_MS, validFor } from "./validity.js";
 
 export interface NewMember {
   readonly role: Role;
-  /** Default: a new id. An agent with an empty data directory takes its id from its certificate. */
+  /**
+   * The node id, which defaults to a new one. An agent with an empty data directory takes its id from its certificate.
+   */
   readonly node?: NodeId | undefined;
   readonly days: number;
-  /** Names and addresses of its host, for HTTPS. */
+  /** The host's DNS names and IP addresses, for HTTPS. */
   readonly hosts?: readonly string[];
+  /** Whether the member issues certificates to hosts that enrol. */
   readonly isSigner?: boolean | undefined;
 }
 
@@ -39,7 +43,7 @@ export interface MemberPaths {
   readonly keyring: string;
 }
 
-/** Certificates are renewed before agents start to warn about their end. */
+/** Certificates are renewed this long before they expire, which is before agents start to warn about them. */
 const RENEW_BEFORE_MS = 45 * DAY_MS;
 
 export function memberPathsIn(dir: string): MemberPaths {
@@ -52,7 +56,7 @@ export function memberPathsIn(dir: string): MemberPaths {
 export interface IssuedMember extends MemberName {
   /** When the certificate expires, in Unix ms. */
   readonly untilMs: number;
-  /** True if the certificate expires earlier than requested, together with its authority. */
+  /** True if the certificate expires earlier than requested, because its CA expires then. */
   readonly isCutShort: boolean;
 }
 
@@ -90,8 +94,8 @@ export async function renewMember(
 }
 
 /**
- * Copies the trusted certificates and the keyring. Issues a new certificate if there is none for this member, or if it expires
- * soon.
+ * Brings the directory up to date with the CA. It issues a certificate if the existing one is missing, expires soon,
+ * comes from another CA, or no longer matches the member.
  */
 export async function ensureMember(dir: string, from: AuthorityDir, member: NewMember): Promise<void> {
   const { cert, ca, keyring } = memberPathsIn(dir);

@@ -1,9 +1,12 @@
-/** Parses a certificate file that a user named, which may be truncated or something else. */
+/**
+ * Parses a certificate from a file that the user supplied. The file may be truncated or not be a certificate at all, so
+ * a parsing failure becomes an error with the file's path and a remedy.
+ */
 import type { X509Certificate } from "node:crypto";
 import { AppError, messageOf } from "@patina/base";
 import { parseCertificate } from "@patina/security";
 
-/** Throws `config-invalid` with the path. */
+/** Throws `config-invalid` if the certificate is damaged. `path` is used only in the message. */
 export function readCertificate(pem: string | Uint8Array, path: string): X509Certificate {
   try {
     return parseCertificate(pem);

@@ -1,4 +1,7 @@
-/** Describes the content of a certificate file or keyring, without secrets. */
+/**
+ * Describes a certificate file or a gossip keyring for `patina tls show`, without revealing any secret. The types here
+ * are that command's JSON output.
+ */
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
@@ -17,18 +20,19 @@ export interface ShownCertificate {
   readonly expired: boolean;
   readonly fingerprint: string;
   readonly serial: string;
-  /** The name and the right of a client. */
+  /** For a client certificate, the holder's name and permission. */
   readonly client?: string;
 }
 
 export interface ShownKey {
   readonly epoch: number;
+  /** `seals` is the key that encrypts outgoing datagrams. An `accepted` key is used only to decrypt. */
   readonly use: "seals" | "accepted";
 }
 
 export type ShownFile = { readonly certificates: ShownCertificate[] } | { readonly keys: ShownKey[] };
 
-/** Throws `config-invalid` if the file holds neither. */
+/** Throws `config-invalid` if the file holds neither certificates nor a keyring. */
 export async function showFile(path: string, wallMs: number): Promise<ShownFile> {
   const text = readTextOf(path);
   if (text.trimStart().startsWith("{")) {
@@ -48,8 +52,11 @@ function show(certificate: X509Certificate, wallMs: number): ShownCertificate {
   const member = memberNameOf(certificate);
   const client = clientNameOf(certificate);
   const authority = authorityClusterOf(certificate);
+  let kind: ShownCertificate["kind"] = "other";
+  if (member !== undefined) kind = "member";
+  else if (authority !== undefined) kind = "authority";
   return {
-    kind: member !== undefined ? "member" : authority !== undefined ? "authority" : "other",
+    kind,
     subject: certificate.subject,
     cluster: member?.cluster ?? client?.cluster ?? authority ?? null,
     role: member?.role ?? null,

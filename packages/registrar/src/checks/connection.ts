@@ -1,4 +1,8 @@
-/** The connection of a check. It may go to another IP address than the check's host, whose name stays in `Host` and in TLS. */
+/**
+ * Opens the TCP or TLS connection for one probe of a health check. A host can have several candidate IP addresses, such
+ * as a worker's public address and its interface behind NAT. They are tried with a short stagger, and the first to
+ * connect wins. The check's own host name is still used in the `Host` header and for TLS.
+ */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { connect as connectSecurely, type ConnectionOptions } from "node:tls";
@@ -6,21 +10,21 @@ import type { Check } from "@patina/consul-protocol";
 import { type Address, isIpv4, isIpv6 } from "@patina/endpoints";
 import { hostAuthorities } from "@patina/system";
 
-/** An address that has not answered after this time gets company from the next one. */
+/** If an address has not connected within this time, the next one is tried in parallel. */
 const NEXT_ADDRESS_AFTER_MS = 100;
 
-/** The addresses to dial for a host, the best first. Empty leaves the host to the resolver. */
+/** Returns the IP addresses to try for a host, best first. An empty list means that the name is resolved as usual. */
 export type Ways = (host: string) => readonly string[];
 
 /** One run of a check. */
 export interface Attempt {
   readonly check: Check;
   readonly ways: Ways;
-  /** Closes its connections. */
+  /** Aborting this signal closes the attempt's connections. */
   readonly signal: AbortSignal;
 }
 
-/** Resolves once the connection is open, with TLS if the check has that. */
+/** Resolves once the connection is open, including the TLS handshake if the check uses TLS. */
 export async function connectTo(attempt: Attempt, address: Address | undefined): Promise<Socket> {
   if (address?.port === undefined) throw new Error("the service has no port");
   const { check, signal } = attempt;
@@ -38,7 +42,10 @@ export function trustOf({ isTlsVerified }: Check): Pick<ConnectionOptions, "reje
   return isTlsVerified ? { rejectUnauthorized: true, secureContext: hostAuthorities() } : { rejectUnauthorized: false };
 }
 
-/** The first TCP connection that opens. If none does, throws an `AggregateError` that begins with the best address. */
+/**
+ * Returns the first TCP connection that opens. If none does, it throws an `AggregateError` whose first error is for the
+ * best address.
+ */
 export async function dial({ check, ways, signal }: Attempt, host: string, port: number): Promise<Socket> {
   const known = ways(host);
   const addresses = known.length > 0 ? known : [host];
@@ -60,7 +67,7 @@ export async function dial({ check, ways, signal }: Attempt, host: string, port:
   return first;
 }
 
-/** Waits until `work` has ended in any way, or for so long. */
+/** Waits until `work` succeeds or fails, but for no longer than `ms`. */
 async function within(ms: number, work: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(resolve, ms);
@@ -73,7 +80,8 @@ async function within(ms: number, work: Promise<unknown>): Promise<void> {
 }
 
 function closedBy<T extends Socket>(signal: AbortSignal, socket: T): T {
-  // A check may end inside a callback of TLS. Node 20 crashes if the socket below that is destroyed just then.
+  // Destroy the socket a moment later. A check may end inside a TLS callback, and Node 20 crashes if the underlying
+  // socket is destroyed at that point.
   signal.addEventListener("abort", () => setImmediate(() => socket.destroy(new Error("the check is over"))));
-  return socket.on("error", () => undefined); // Whoever waits for it gets the error too.
+  return socket.on("error", () => undefined); // The code that awaits the socket gets the error too.
 }

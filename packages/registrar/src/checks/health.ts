@@ -1,4 +1,11 @@
-/** Runs the checks of all sources. They are in one place, since a check of the node, or its maintenance, counts for every service. */
+/**
+ * Runs all health checks of a worker's registrar. The registrar finds services in several sources (Docker, files and
+ * the Consul API), and passes each source's current list to `follow`, which starts and stops checks to match. It then
+ * reads the results to decide which services get traffic.
+ *
+ * All sources share one instance, because a check of the whole worker, or its maintenance mode, applies to the services
+ * of every source.
+ */
 import { EventEmitter, once } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import type { Check } from "@patina/consul-protocol";
@@ -8,14 +15,20 @@ import { type Beginning, RunningCheck, type Subject } from "./running-check.js";
 import type { Result } from "./tally.js";
 import type { TtlReports } from "./ttl-reports.js";
 
-/** At a start, the rows wait this long for the first result of each check. */
+/** At startup, the registrar waits up to this long for each check's first result before it writes any rows. */
 const FIRST_RESULTS_WITHIN_MS = 4000;
-/** A check that forgives single failures also forgives them at a start, but not more than these. */
+/**
+ * At startup, a check that tolerates several failures gets up to this many quick retries, so that one failed probe does
+ * not stop a healthy service.
+ */
 const FIRST_RETRIES_MAX = 2;
 
 interface Wanted extends Subject {
   readonly serviceId: string;
-  /** It is defined outside its service, which may be another source's. */
+  /**
+   * Whether the check is defined outside any service. It can then apply to a service of another source, or to the whole
+   * worker.
+   */
   readonly isSeparate: boolean;
 }
 
@@ -23,17 +36,21 @@ export interface Watched {
   readonly source: SourceName;
   readonly serviceId: string;
   readonly isSeparate: boolean;
-  /** It was there when the registrar started. */
+  /** Whether the check already existed when the registrar started. */
   readonly isOld: boolean;
   readonly running: RunningCheck;
 }
 
 export interface HealthOptions {
   readonly worker: WorkerPlace;
-  /** By source, the states of its rows at the start. */
+  /** For each source, the `state` that each service's row had when the registrar started. */
   readonly earlier: ReadonlyMap<SourceName, ReadonlyMap<string, string>>;
+  /** The saved states of TTL checks, which services update themselves instead of being probed. */
   readonly reports: TtlReports;
-  /** Without the source `consul`, the maintenance that it has left. */
+  /**
+   * If the registrar now runs without `--consul`, the maintenance reasons that an earlier run saved, by service id.
+   * They stay in effect.
+   */
   readonly keptMaintenance?: ReadonlyMap<string, string> | undefined;
 }
 
@@ -52,7 +69,10 @@ export class Health {
     this.#events.on("changed", listener);
   }
 
-  /** A service has failed a check for too long. */
+  /**
+   * Calls `listener` with the id of a service that has been failing for longer than
+   * `deregister_critical_service_after`.
+   */
   onGivenUp(listener: (id: string) => void): void {
     this.#events.on("given-up", listener);
   }
@@ -65,13 +85,14 @@ export class Health {
     return [...this.#watched.values()];
   }
 
+  /** Returns the reason why a service, or `WHOLE_WORKER`, is in maintenance mode, or undefined if it is not. */
   maintenanceOf(id: string): string | undefined {
     const kept = this.#options.keptMaintenance?.get(id);
     if (kept !== undefined) return `(ending it needs --consul) ${kept}`;
     return this.#listings.get("consul")?.maintenance?.get(id);
   }
 
-  /** A sentence for each check of the source whose id an earlier check has. */
+  /** Returns a warning for each check of this source that has the same id as an earlier check. */
   sharedIds(source: SourceName): string[] {
     const owners = new Map<string, string>();
     return this.checks().flatMap(({ source: own, serviceId, running: { check } }) => {
@@ -84,7 +105,10 @@ export class Health {
     });
   }
 
-  /** Starts and stops checks. A check that changes keeps its status while its service's address stays. */
+  /**
+   * Starts, restarts and stops checks to match a source's listing. A modified check keeps its status, unless its
+   * service's address has changed too.
+   */
   follow(source: SourceName, listing: Listing): void {
     if (this.#isStopped) return;
     const before = this.#listings.get(source);
@@ -101,13 +125,15 @@ export class Health {
       const known = this.#watched.get(key)?.running;
       if (isDeepStrictEqual([known?.check, known?.address], [it.check, it.address])) continue;
       known?.stop();
-      this.#start(source, it, before === undefined, isDeepStrictEqual(known?.address, it.address) ? known : undefined);
+      const isFirstListing = before === undefined;
+      const replaced = isDeepStrictEqual(known?.address, it.address) ? known : undefined;
+      this.#start(source, it, isFirstListing, replaced);
       isChanged = true;
     }
     if (isChanged) this.#events.emit("changed");
   }
 
-  /** False unless a TTL check has this id. */
+  /** Applies a service's update to the TTL checks with this id. Returns false if there is no such check. */
   report(id: string, { status, output }: Result): boolean {
     const named = [...this.#watched].filter(
       ([, { running }]) => running.check.id === id && running.check.kind === "ttl",
@@ -120,11 +146,14 @@ export class Health {
     return named.length > 0;
   }
 
-  /** Waits until all that may count for the source's services has a result, or for a few seconds. */
+  /** Waits, for a few seconds at most, until every check that may apply to this source's services has a result. */
   async untilFirstResults(source: SourceName, stop: AbortSignal): Promise<void> {
+    // Any source except Docker can define checks for the services of other sources.
+    const areSourcesListed = (): boolean =>
+      [...this.#options.earlier.keys()].every((name) => name === "docker" || this.#listings.has(name));
+    const mayApply = (it: Watched): boolean => it.source === source || it.isSeparate;
     const isKnown = (): boolean =>
-      [...this.#options.earlier.keys()].every((name) => name === "docker" || this.#listings.has(name)) &&
-      this.checks().every((it) => it.running.hasResult || !(it.source === source || it.isSeparate));
+      areSourcesListed() && this.checks().every((it) => it.running.hasResult || !mayApply(it));
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(), FIRST_RESULTS_WITHIN_MS);
     const signal = AbortSignal.any([stop, late.signal]);
@@ -138,6 +167,7 @@ export class Health {
     this.#options.reports.save();
   }
 
+  /** Starts one check. `replaced` is its previous version, whose status it inherits. */
   #start(source: SourceName, wanted: Wanted, isOld: boolean, replaced: RunningCheck | undefined): void {
     const { serviceId, isSeparate, check } = wanted;
     const key = keyOf(source, serviceId, check);
@@ -156,7 +186,10 @@ export class Health {
     this.#watched.set(key, { source, serviceId, isSeparate, isOld, running });
   }
 
-  /** Earlier releases kept no reports. Then the row tells. */
+  /**
+   * Returns a TTL check's state from before the restart. Earlier releases saved none, in which case the state of the
+   * service's row is used.
+   */
   #remembered(source: SourceName, { serviceId, check }: Wanted): Partial<Beginning> {
     const state = this.#options.earlier.get(source)?.get(serviceId);
     const last = this.#options.reports.last(keyOf(source, serviceId, check), check.intervalMs);
@@ -164,12 +197,13 @@ export class Health {
   }
 }
 
+/** Whether a check applies to the service `id` of the source `owner`. */
 export function countsFor({ source, serviceId, isSeparate }: Watched, owner: SourceName, id: string): boolean {
   return isSeparate ? serviceId === WHOLE_WORKER || serviceId === id : source === owner && serviceId === id;
 }
 
 function wantedBy(source: SourceName, { services, checks = [] }: Listing): Wanted[] {
-  // The labels of a container cannot name a host, though some of their checks are given as whole URLs.
+  // Container labels cannot name a host, even though some of their checks have been expanded to full URLs.
   const namesNoHost = ({ target }: Check): boolean => source === "docker" || target === "" || target.startsWith("/");
   const running = services.filter(({ state = "started" }) => state === "started");
   return [

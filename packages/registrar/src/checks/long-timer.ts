@@ -1,6 +1,9 @@
-/** A timer for any duration. */
+/**
+ * A timer that supports any duration. `setTimeout` is limited to about 25 days, but the interval or TTL of a health
+ * check can be years long.
+ */
 
-/** `setTimeout` fires at once when it gets more, so a longer wait takes several steps. */
+/** `setTimeout` fires immediately if given a longer delay, so a longer wait is split into steps. */
 const STEP_MAX_MS = 2 ** 31 - 1;
 
 export class LongTimer {

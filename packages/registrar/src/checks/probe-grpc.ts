@@ -1,22 +1,26 @@
-/** A check by gRPC's health protocol. Its question and its answer have one field each, so they need no library. */
+/**
+ * Performs one gRPC health check for the registrar, by calling `grpc.health.v1.Health/Check`. The request and the
+ * response each have a single protobuf field, so they are encoded by hand instead of with a library.
+ */
 import { connect, type IncomingHttpHeaders } from "node:http2";
 import { parseAddress } from "@patina/endpoints";
 import { type Attempt, connectTo } from "./connection.js";
 import type { Result } from "./tally.js";
 
 const STATUSES = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
-/** A flag for compression, and the length. */
+/** Each gRPC message starts with a one-byte compression flag and a four-byte length. */
 const PREFIX_BYTES = 5;
 /** A longer answer fails the check. */
 const ANSWER_BYTES_MAX = 4096;
 const [TAG_OF_SERVICE, TAG_OF_STATUS] = [0x0a, 0x08];
 
+/** `target` is `HOST:PORT` or `HOST:PORT/SERVICE`. */
 export async function probeGrpc(attempt: Attempt, target: string): Promise<Result> {
   const { check, signal } = attempt;
   const [authority = "", ...service] = target.split("/");
   const socket = await connectTo(attempt, parseAddress(authority));
   const session = connect(`${check.usesTls ? "https" : "http"}://${authority}`, { createConnection: () => socket });
-  session.on("error", () => undefined); // The stream gets it too.
+  session.on("error", () => undefined); // The stream reports the same error.
   signal.addEventListener("abort", () => session.destroy());
   const stream = session.request({
     ":method": "POST",
@@ -34,7 +38,9 @@ export async function probeGrpc(attempt: Attempt, target: string): Promise<Resul
   const { "grpc-status": code, "grpc-message": message = "" } = headers;
   if (code === undefined) throw new Error("the answer is not gRPC");
   if (code !== "0") throw new Error(`status ${String(code)} ${String(message)}`.trim());
-  const status = STATUSES[answer[PREFIX_BYTES] === TAG_OF_STATUS ? (answer[PREFIX_BYTES + 1] ?? 0) : 0] ?? "UNKNOWN";
+  // Protobuf omits a field whose value is 0.
+  const statusNumber = answer[PREFIX_BYTES] === TAG_OF_STATUS ? (answer[PREFIX_BYTES + 1] ?? 0) : 0;
+  const status = STATUSES[statusNumber] ?? "UNKNOWN";
   return { status: status === "SERVING" ? "passing" : "critical", output: status };
 }
 

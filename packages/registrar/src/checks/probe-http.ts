@@ -1,29 +1,33 @@
-/** An HTTP check, with the redirects that Consul's client follows. */
+/**
+ * Performs one HTTP health check for the registrar. It imitates Consul's client in its headers, its handling of
+ * redirects, and its tolerance of malformed responses, so that a service which is healthy in Consul is healthy in
+ * Patina too.
+ */
 import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, request as plainRequest } from "node:http";
 import { request as secureRequest } from "node:https";
 import { type Attempt, dial, trustOf } from "./connection.js";
 import type { Result } from "./tally.js";
 
-/** A check that needs more requests fails. */
+/** A check fails if its redirects need more requests than this. */
 const REQUESTS_MAX = 10;
 const DEFAULT_PORTS: Readonly<Record<string, number>> = { "http:": 80, "https:": 443 };
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const USUAL_HEADERS = { "user-agent": "Consul Health Check", accept: "text/plain, text/*, */*" };
-/** A redirect to another host does not get these. */
+/** These headers are dropped on a redirect to another host. */
 const PRIVATE_HEADERS = new Set(["authorization", "www-authenticate", "cookie", "cookie2", "host"]);
 
-/** A reply with a longer head is judged by this much of it. */
+/** If a response has longer headers, only this much of them is examined. */
 const HEAD_BYTES_MAX = 64 << 10;
 const STATUS_LINE = /^HTTP\/\d\.\d +(\d{3})(?: ([^\r\n]*))?\r?\n/;
-/** Such as `100 Continue`. */
+/** Matches informational responses, such as `100 Continue`, that precede the real one. */
 const INTERIM_HEADS = /^(?:HTTP\/\d\.\d +1\d\d[^]*?\n\r?\n)+/;
 
 interface Reply {
   readonly code: number;
   readonly phrase: string;
   readonly location: string | undefined;
-  /** Undefined if Node cannot read the reply. */
+  /** Undefined if Node's parser has rejected the response. */
   readonly body: IncomingMessage | undefined;
 }
 
@@ -64,7 +68,7 @@ async function ask(attempt: Attempt, question: Question): Promise<Reply> {
   // A check uses its connection once and forwards nothing, so the lenient parser is safe.
   const options = { method, headers, signal, defaultPort, insecureHTTPParser: true, maxHeaderSize: HEAD_BYTES_MAX };
   const tls = { socket, ...(check.tlsName ? { servername: check.tlsName } : {}) };
-  // Node's own agent takes the name for TLS from the header `Host`.
+  // Unless `servername` is set, Node's HTTPS agent takes the TLS name from the `Host` header.
   const request =
     url.protocol === "https:"
       ? secureRequest(url, { ...options, ...tls, ...trustOf(check), agent: false })
@@ -73,7 +77,10 @@ async function ask(attempt: Attempt, question: Question): Promise<Reply> {
   return replyTo(request);
 }
 
-/** Even Node's lenient parser refuses replies that Consul takes, such as one with its length twice. Then the status line decides. */
+/**
+ * Awaits the response. Even Node's lenient parser rejects some that Consul accepts, such as one with two Content-Length
+ * headers. In that case the status line is read from the raw bytes.
+ */
 async function replyTo(request: ClientRequest): Promise<Reply> {
   let head = "";
   request.once("socket", (socket) =>

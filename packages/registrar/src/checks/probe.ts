@@ -1,4 +1,7 @@
-/** Runs one HTTP, TCP or gRPC check. */
+/**
+ * Runs one HTTP, TCP or gRPC probe of a health check, within the check's timeout. Any failure becomes a `critical`
+ * result with a short explanation. `running-check.ts` calls this at each interval.
+ */
 import { setMaxListeners } from "node:events";
 import { messageOf } from "@patina/base";
 import type { Check } from "@patina/consul-protocol";
@@ -9,10 +12,10 @@ import { probeGrpc } from "./probe-grpc.js";
 import { probeHttp } from "./probe-http.js";
 import type { Result } from "./tally.js";
 
-/** `own` is the service's address. */
+/** `own` is the service's address, which is used if the check names only a path, or no target at all. */
 export async function probe(check: Check, own: Address, ways: Ways, stop: AbortSignal): Promise<Result> {
   const over = new AbortController();
-  setMaxListeners(Infinity, over.signal); // Each address of each redirect has a socket.
+  setMaxListeners(Infinity, over.signal); // Each socket adds a listener, and redirects can open many sockets.
   const end = (): void => over.abort();
   const timer = new LongTimer(end, check.timeoutMs);
   stop.addEventListener("abort", end);
@@ -23,7 +26,9 @@ export async function probe(check: Check, own: Address, ways: Ways, stop: AbortS
     output: `${titleOf(check, target)}: ${output}`.slice(0, check.outputCharsMax),
   });
   try {
-    const run = check.kind === "http" ? probeHttp : check.kind === "grpc" ? probeGrpc : probeTcp;
+    let run = probeTcp;
+    if (check.kind === "http") run = probeHttp;
+    else if (check.kind === "grpc") run = probeGrpc;
     return said(await run({ check, ways, signal: over.signal }, target));
   } catch (thrown) {
     const output = over.signal.aborted ? `no answer within ${check.timeoutMs / 1000} s` : reasonOf(thrown);
@@ -40,13 +45,16 @@ async function probeTcp(attempt: Attempt, target: string): Promise<Result> {
   return { status: "passing", output: "Success" };
 }
 
-/** Every reader of the region sees an output, so it lacks the password and the query of a URL. */
+/**
+ * Describes the probe for its output. It omits a URL's password and query, because anyone with read access to the
+ * region can see the output.
+ */
 function titleOf({ kind, method }: Check, target: string): string {
   if (kind !== "http") return `${kind === "tcp" ? "TCP connect" : "gRPC check"} ${target}`;
   return `HTTP ${method} ${target.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//")}`;
 }
 
-/** `dial` fails with an error for each way to the host, the best first. */
+/** `dial` fails with one error for each address that it tried. The first is for the best address. */
 function reasonOf(thrown: unknown): string {
   return thrown instanceof AggregateError ? reasonOf(thrown.errors[0]) : messageOf(thrown);
 }

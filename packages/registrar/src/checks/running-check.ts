@@ -1,4 +1,7 @@
-/** Repeats one health check, or waits for the reports of a TTL check. */
+/**
+ * Keeps the status of one health check up to date. For an HTTP, TCP or gRPC check, it probes the service at each
+ * interval. For a TTL check, the service sends its own updates, and the check becomes critical if none arrives in time.
+ */
 import type { Check } from "@patina/consul-protocol";
 import type { Address } from "@patina/endpoints";
 import type { WorkerPlace } from "../worker-address.js";
@@ -7,32 +10,35 @@ import { probe } from "./probe.js";
 import { counted, firstTally, type Result, type Tally } from "./tally.js";
 import { waysAt } from "./ways.js";
 
-/** A service that has just been started is asked this often at first, so that it need not wait a whole interval for traffic. */
+/**
+ * A new service is probed this often for its first `STARTING_TRIES` probes, so that it need not wait a whole interval
+ * for traffic.
+ */
 const STARTING_EVERY_MS = 250;
 const STARTING_TRIES = 20;
 export const EXPIRED: Result = { status: "critical", output: "TTL expired" };
 
 export interface CheckEvents {
-  /** The status has changed, or the first result has come. */
+  /** Called when the status changes, or the first result arrives. */
   readonly onChanged: () => void;
-  /** The check has failed for as long as its `removeAfterMs`. */
+  /** Called when the check has been critical for its `removeAfterMs`, so that the service should be deregistered. */
   readonly onGivenUp: () => void;
 }
 
 export interface Subject {
   readonly check: Check;
-  /** Of its service. An empty host is the worker's, which may change while the check runs. */
+  /** The service's address. An empty host stands for the worker's host, which may change while the check runs. */
   readonly address: Address;
-  /** Neither the check nor its service names a host. */
+  /** True if neither the check nor its service names a host, so that any of the worker's addresses may be probed. */
   readonly isImplied: boolean;
 }
 
 export interface Beginning extends Result {
-  /** The first result alone sets the status. */
+  /** If true, the first result sets the status, regardless of the check's thresholds. */
   readonly isNextFinal: boolean;
-  /** So many failures at the very beginning are tried again at once, and do not count. */
+  /** This many initial failures are retried quickly, and do not count. */
   readonly retries: number;
-  /** What is left of a TTL. */
+  /** For a TTL check, the time until it expires. */
   readonly leftMs: number;
 }
 
@@ -70,7 +76,7 @@ export class RunningCheck {
     return this.#hasResult;
   }
 
-  /** For a TTL check. */
+  /** Applies a service's update to a TTL check, and restarts the TTL. */
   report(result: Result): void {
     this.#next?.cancel();
     if (result.status !== "critical") this.#later(() => this.report(EXPIRED), this.check.intervalMs);

@@ -1,4 +1,8 @@
-/** Turns the results of a check into its status, as Consul does: only so many results in a row change it. */
+/**
+ * Turns the results of a health check's probes into its status. As in Consul, the status changes only after a
+ * configured number of consecutive successes or failures, so that one slow response need not take a service out of
+ * traffic.
+ */
 import type { Check, CheckStatus } from "@patina/consul-protocol";
 
 export interface Result {
@@ -6,6 +10,7 @@ export interface Result {
   readonly output: string;
 }
 
+/** The current status, with the number of consecutive successes or failures. */
 export interface Tally extends Result {
   readonly successes: number;
   readonly failures: number;
@@ -13,7 +18,10 @@ export interface Tally extends Result {
 
 type Thresholds = Pick<Check, "successesToPass" | "failuresToWarn" | "failuresToFail">;
 
-/** With `isNextFinal`, the next result alone sets the status. */
+/**
+ * Returns the initial tally. With `isNextFinal`, both counts start at their thresholds, so the next result sets the
+ * status.
+ */
 export function firstTally(check: Thresholds, { status, output }: Result, isNextFinal: boolean): Tally {
   const [successes, failures] = isNextFinal ? [check.successesToPass, check.failuresToFail] : [0, 0];
   return { status, output, successes, failures };

@@ -1,4 +1,8 @@
-/** Keeps the last report of each TTL check, with its deadline, over a restart. A reboot voids them: the services have ended too. */
+/**
+ * Saves the last update ("report") of each TTL check, together with its deadline. A service sends these updates itself,
+ * so without the file, a restarted registrar would not know its health until the next one. After a reboot, all saved
+ * checks count as failing, because the services have stopped too.
+ */
 import { messageOf } from "@patina/base";
 import { bootId, systemNow } from "@patina/system";
 import { StateFile, type StatePlace } from "../state-file.js";
@@ -6,7 +10,7 @@ import { EXPIRED } from "./running-check.js";
 import type { Result } from "./tally.js";
 import type { Say } from "../say.js";
 
-/** A report that only moves its deadline is written this much later, together with others. */
+/** An update that only extends its deadline is saved after this delay, together with others. */
 const SAVE_AFTER_MS = 1000;
 const REBOOTED: Result = { status: "critical", output: "no report since the host has started" };
 
@@ -22,7 +26,7 @@ export class TtlReports {
   #saving: NodeJS.Timeout | undefined;
   #hasFailed = false;
 
-  /** Throws `config-invalid`. */
+  /** Throws `config-invalid` if the saved file is unreadable. */
   constructor(place: StatePlace, say: Say) {
     this.#file = new StateFile(place, "reports");
     this.#say = say;
@@ -30,7 +34,10 @@ export class TtlReports {
     this.#reports = new Map(reports.map(([key, it]) => [key, boot === this.#boot ? it : { ...it, ...REBOOTED }]));
   }
 
-  /** A clock that was set back cannot make more than `ttlMs` of it. */
+  /**
+   * Returns a check's last update and the time until it expires. That time is capped at `ttlMs`, in case the clock was
+   * set back.
+   */
   last(key: string, ttlMs: number): (Result & { readonly leftMs: number }) | undefined {
     const report = this.#reports.get(key);
     if (report === undefined) return undefined;
@@ -38,7 +45,7 @@ export class TtlReports {
     return { ...(leftMs > 0 || report.status === "critical" ? report : EXPIRED), leftMs };
   }
 
-  /** A service's report. A new status is on disk when this returns. */
+  /** Records an update from a service. If the status has changed, it is saved before this returns. */
   take(key: string, result: Result, ttlMs: number): void {
     const isNews = this.last(key, ttlMs)?.status !== result.status;
     this.set(key, result, ttlMs);

@@ -1,10 +1,15 @@
-/** Decides which addresses a check dials. */
+/**
+ * Chooses the IP addresses to which a health check connects when its target is the worker itself. The worker's
+ * addresses are looked up in the background, so its checks keep passing while DNS is down, or behind NAT. Checks of
+ * other hosts resolve their names as usual.
+ */
 import type { WorkerPlace } from "../worker-address.js";
 import type { Ways } from "./connection.js";
 
 /**
- * A check that `isImplied` names no host, and means the worker wherever it is. The published address comes first even so, since a registrar
- * in a container has other interfaces than its worker. A check that names the worker only gains the last answer of the resolver.
+ * If a check names no host (`isImplied`), it may also use the worker's own interface. The advertised address still
+ * comes first, because a registrar in a container has different interfaces from its worker. A check that explicitly
+ * names the worker gets only the addresses to which that name last resolved.
  */
 export function waysAt(worker: WorkerPlace, isImplied: boolean): Ways {
   return (host) => (host === worker.host ? [...worker.resolved, ...(isImplied ? worker.inner : [])] : []);

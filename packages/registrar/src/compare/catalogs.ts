@@ -1,4 +1,8 @@
-/** Reads a datacenter of Consul and a region of Patina by the same routes, and compares them until lags have passed. */
+/**
+ * Implements `patina consul compare`, which shows before a migration whether clients would get the same instances from
+ * Patina as from Consul. It reads a Consul datacenter and a Patina region through the same Consul API routes. Services
+ * that differ are read again for a while, so that mere replication lag is not reported.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { defaultPort } from "@patina/consul-protocol";
@@ -13,7 +17,7 @@ import { Datacenter } from "./datacenter.js";
 import { type Difference, differencesOf, type Instance, isNamedBy } from "./differences.js";
 import { blindRegistrar, type Entry, entryShape, nodeShape, uncarriedFields } from "./unsupported.js";
 
-/** Consul's agent takes 200 connections from one address, and other programs need some. */
+/** A Consul agent accepts 200 connections from one address, and other clients on this host need some of them. */
 const READS_AT_ONCE_MAX = 8;
 const REPORTS = "SELECT worker, report FROM _patina_rows__patina_registrars WHERE source = 'consul' AND NOT lapsed";
 
@@ -21,20 +25,22 @@ const namesShape = z.record(z.string(), z.unknown());
 const entriesShape = z.array(entryShape);
 type Read = Datacenter["read"];
 
+/** The Consul datacenter and the Patina region to compare. */
 export interface Pair {
   readonly consul: ConsulApi;
   readonly datacenter: string;
-  /** An agent of the region. Undefined if the datacenter has none. */
+  /** A client for an agent of the region, or undefined if no region corresponds to the datacenter. */
   readonly region: PatinaClient | undefined;
   /** Leaves out Patina's machines on hosts that Consul does not know. */
   readonly isOfConsulNodes: boolean;
-  /** Patterns for the names of differences that do not count. */
+  /** Patterns for the names of differences that the operator accepts. */
   readonly accept: readonly string[];
 }
 
 export interface Compared {
-  /** How many either side has, and how many instances pass in Consul. */
+  /** The number of services on either side. */
   readonly services: number;
+  /** The number of instances that are healthy in Consul. */
   readonly instances: number;
   readonly differences: readonly Difference[];
   readonly accepted: readonly Difference[];
@@ -42,13 +48,17 @@ export interface Compared {
   readonly unknown: readonly string[];
 }
 
+/** The result of one comparison. `uncarried` has the fields in Consul that Patina does not support. */
 type Look = Omit<Compared, "accepted"> & { readonly uncarried: readonly Difference[] };
 
 export async function datacentersOf(consul: ConsulApi): Promise<string[]> {
   return consul.read("/v1/catalog/datacenters", z.array(z.string()));
 }
 
-/** Consul silently leaves out what a token may not read, and Patina lacks the same if its registrars have that token. Throws `consul-refused`. */
+/**
+ * Throws `consul-refused` unless the token may read the services. Consul silently omits unreadable ones, and if the
+ * registrars use the same token, Patina lacks them too, so the comparison would wrongly succeed.
+ */
 export async function assertMayRead(consul: ConsulApi, only: readonly string[]): Promise<void> {
   for (const name of only.length === 0 ? [ANY_NAME] : only) {
     if (await consul.mayRead(name)) continue;
@@ -57,7 +67,10 @@ export async function assertMayRead(consul: ConsulApi, only: readonly string[]):
   }
 }
 
-/** Without `only`, all services. A difference between instances counts once it has lasted for `withinMs`. */
+/**
+ * Compares the services in `only`, or all services if it is empty. Instances count as different once they have differed
+ * for `withinMs`.
+ */
 export async function compareCatalogs(pair: Pair, only: readonly string[], withinMs: number): Promise<Compared> {
   const named = only.length === 0 ? undefined : new Set(only.map((name) => name.toLowerCase()));
   const datacenter = new Datacenter(pair.consul, pair.datacenter);
@@ -67,7 +80,7 @@ export async function compareCatalogs(pair: Pair, only: readonly string[], withi
   const { uncarried, ...found } = await lastingFindings<Look>(
     {
       look: async () => {
-        const compared = await look(pair, datacenter.read, wanted);
+        const compared = await compareOnce(pair, datacenter.read, wanted);
         wanted = new Set(compared.differences.map(({ service }) => service));
         return compared;
       },
@@ -89,7 +102,7 @@ export async function compareCatalogs(pair: Pair, only: readonly string[], withi
   return { ...found, differences: all.filter((it) => !isAccepted(it)), accepted: all.filter(isAccepted) };
 }
 
-async function look(pair: Pair, atConsul: Read, wanted: ReadonlySet<string> | undefined): Promise<Look> {
+async function compareOnce(pair: Pair, atConsul: Read, wanted: ReadonlySet<string> | undefined): Promise<Look> {
   const { region } = pair;
   const [listed, all, workers] = await Promise.all([
     entriesAt(atConsul, wanted),
@@ -127,7 +140,7 @@ async function entriesAt(read: Read, wanted: ReadonlySet<string> | undefined): P
   );
   const lists = await mapLimited(
     names.filter((name) => name !== "consul" && (wanted?.has(name.toLowerCase()) ?? true)),
-    // Consul also answers with the other spellings of a name.
+    // Consul also returns services whose names differ only in case. Filter them out, so that none is counted twice.
     async (name) =>
       (await read(`/v1/health/service/${encodeURIComponent(name)}`, entriesShape, "nodes")).filter(
         ({ Service }) => Service.Service === name,
@@ -137,7 +150,10 @@ async function entriesAt(read: Read, wanted: ReadonlySet<string> | undefined): P
   return lists.flat();
 }
 
-/** A worker may advertise its name where Consul's node has an IP address. */
+/**
+ * Resolves Patina's host names to the IP addresses that Consul has, because a worker may advertise a name where
+ * Consul's node has an address.
+ */
 async function ipsOfNames(
   ours: readonly Entry[],
   theirs: ReadonlySet<string>,
@@ -157,7 +173,7 @@ function namesOf({ Node, Address }: Entry["Node"]): string[] {
 
 function hostOf({ Node, Service }: Entry): string {
   const host = Service.Address || Node.Address;
-  return parseAddress(host)?.host ?? host; // As a row has it: a name in lower case, and without its last dot.
+  return parseAddress(host)?.host ?? host; // Normalise a name as Patina's rows do: lower case, without a trailing dot.
 }
 
 function instanceOf({ Node, Service, Checks }: Entry, host: string): Instance {

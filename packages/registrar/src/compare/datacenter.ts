@@ -1,4 +1,8 @@
-/** Reads one datacenter of Consul, including what it has besides instances, and keeps track of what its ACLs hide. */
+/**
+ * Reads one Consul datacenter for `patina consul compare`. Besides forwarding reads, it looks for features that Patina
+ * lacks, such as prepared queries and namespaces. It also tracks which lists Consul's ACLs may have filtered, because a
+ * comparison of incomplete lists proves nothing.
+ */
 import { z } from "zod";
 import { ANY_NAME, type ConsulApi, type Reply } from "../follow/consul-api.js";
 import type { Difference } from "./differences.js";
@@ -17,11 +21,14 @@ export class Datacenter {
     this.#query = `?dc=${encodeURIComponent(name)}`;
   }
 
-  /** If Consul says that it has filtered the answer, `what` counts as hidden. */
+  /** Reads one path. If Consul says that ACLs have filtered the response, the list `what` is recorded as hidden. */
   readonly read = async <T>(path: string, shape: z.ZodType<T>, what?: Listable): Promise<T> =>
     this.#consul.documentIn(await this.#ask(path, what), shape);
 
-  /** Call it after the other reads. Without `wanted`, it covers all services. */
+  /**
+   * Returns the unsupported features and the hidden lists, so call it after all other reads. Without `wanted`, it
+   * covers all services.
+   */
   async unsupported(wanted: ReadonlySet<string> | undefined): Promise<Difference[]> {
     await this.#checkRights();
     return [
@@ -32,7 +39,10 @@ export class Datacenter {
     ];
   }
 
-  /** Older versions never say that they have filtered a list, and newer ones do not tell a caller without a token. */
+  /**
+   * Asks Consul for the token's permissions. Older versions never say that they have filtered a list, and newer ones do
+   * not tell a caller that has no token.
+   */
   async #checkRights(): Promise<void> {
     const question = ["node", "query"].map((Resource) => ({ Resource, Segment: ANY_NAME, Access: "read" }));
     const reply = await this.#consul.ask(`/v1/internal/acl/authorize${this.#query}`, question);
@@ -42,7 +52,10 @@ export class Datacenter {
     if (queries?.Allow !== true) this.#hidden.add("queries");
   }
 
-  /** Only Consul Enterprise has the routes for namespaces and partitions. */
+  /**
+   * Treats a missing or forbidden route as an empty list. Only Consul Enterprise has the routes for namespaces and
+   * partitions.
+   */
   async #list<T>(path: string, shape: z.ZodType<T[]>, what: Listable): Promise<T[]> {
     const reply = await this.#ask(path, what);
     return [403, 404].includes(reply.status) ? [] : this.#consul.documentIn(reply, shape);

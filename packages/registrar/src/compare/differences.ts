@@ -1,27 +1,31 @@
-/** Decides where the callers of Consul and of Patina would get different instances, and guesses why. */
+/**
+ * Compares Consul's service instances with Patina's, for `patina consul compare`. It pairs up the instances of both
+ * sides, and reports each difference that a client could notice, with its likely cause. In this file, `theirs` is
+ * Consul's instance and `ours` is Patina's.
+ */
 
 export interface Instance {
-  /** In lower case, since Consul's names ignore it. */
+  /** The service's name in lower case, because Consul ignores case in names. */
   readonly service: string;
-  /** As it was registered. */
+  /** The service's name as it was registered. */
   readonly spelling: string;
   readonly node: string;
   readonly id: string;
   /** `HOST:PORT`. */
   readonly address: string;
-  /** Sorted. */
+  /** The tags in sorted order. */
   readonly tags: readonly string[];
   readonly weight: number;
   readonly meta: Readonly<Record<string, string>>;
   readonly isNodeDown: boolean;
-  /** The worst of its checks. Undefined while all pass. */
+  /** The instance's worst check, or undefined if all checks pass. */
   readonly failure: { readonly status: string; readonly text: string } | undefined;
 }
 
 export interface Difference {
-  /** `KIND:SUBJECT`, by which an operator accepts it. */
+  /** The name by which an operator can accept the difference, in the form `KIND:SUBJECT`. */
   readonly name: string;
-  /** These three are empty where they do not apply. */
+  /** `service`, `node` and `id` are empty where they do not apply. */
   readonly service: string;
   readonly node: string;
   readonly id: string;
@@ -36,7 +40,10 @@ export interface Worker {
   readonly registrars: Readonly<Record<string, string>>;
 }
 
-/** From the surest sign that two instances are one. A node need not have its worker's name, nor a container Consul's id. */
+/**
+ * The keys by which instances are paired, most reliable first. Several are needed, because a Consul node may be named
+ * differently from its worker, and a container may have a different id.
+ */
 const KEYS: readonly ((it: Instance) => string[])[] = [
   ({ service, node, id }) => [service, node.toLowerCase(), id],
   ({ service, address, id }) => [service, address, id],
@@ -61,21 +68,18 @@ export function differencesOf(
   const ofConsul = consul.flatMap((theirs) => {
     const ours = partners.get(theirs);
     if (ours !== undefined) return between(theirs, ours);
-    // A failing instance would still be absent after it recovers. However, Consul lists a terminated node for days.
+    // Report a missing instance even if it is failing, because it would still be missing once it recovers. The
+    // exception is a node that is down, since Consul keeps listing terminated nodes for days.
     if (theirs.isNodeDown) return [];
     return differing(theirs, "passing", [statusOf(theirs), "absent"], whyAbsent(theirs, workers));
   });
   const nodes = new Map(consul.map(({ service, id, node }) => [`${service} ${id}`, node]));
-  const ofPatina = [...unpaired].flatMap((it) =>
-    isUsed(it)
-      ? differing(
-          it,
-          "passing",
-          ["absent", statusOf(it)],
-          it.failure?.text ?? whyExtra(nodes.get(`${it.service} ${it.id}`)),
-        )
-      : [],
-  );
+  const ofPatina = [...unpaired].flatMap((it) => {
+    if (!isUsed(it)) return [];
+    const status = statusOf(it);
+    const reason = it.failure?.text ?? whyExtra(nodes.get(`${it.service} ${it.id}`));
+    return differing(it, "passing", ["absent", status], reason);
+  });
   return [...ofConsul, ...ofPatina, ...otherSpellings(patina.filter(isUsed))];
 }
 
@@ -88,12 +92,15 @@ function statusOf({ failure }: Instance): string {
   return failure?.status ?? "passing";
 }
 
-/** The DNS of both sides also gives out an instance that warns. */
+/** Whether the instance gets traffic. On both sides, DNS also returns instances with the status `warning`. */
 function isUsed(instance: Instance): boolean {
   return statusOf(instance) !== "critical";
 }
 
-/** Consul merges names that differ only in case. Patina's callers get the instances of one of them. */
+/**
+ * Reports names that differ only in case. Consul merges them, whereas Patina's clients get the instances of just one
+ * spelling.
+ */
 function otherSpellings(patina: readonly Instance[]): Difference[] {
   const usual = new Map<string, string>();
   for (const { service, spelling } of patina) if (spelling > (usual.get(service) ?? "")) usual.set(service, spelling);
@@ -105,7 +112,8 @@ function inHealth(theirs: Instance, ours: Instance): Difference[] {
   const statuses = [statusOf(theirs), statusOf(ours)] as const;
   if (statuses[0] !== "warning")
     return differing(theirs, "passing", statuses, ours.failure?.text ?? `in Consul, ${theirs.failure?.text}`);
-  // Consul leaves this choice to each client, so either setting of the registrar changes the answer for some of them.
+  // In Consul, each client chooses whether to use an instance with a warning. In Patina the registrar chooses for all,
+  // so some clients see a change with either setting.
   const why = isUsed(ours)
     ? "Consul's ?passing leaves it out, but its registrar lacks --only-passing"
     : "Consul's DNS returns it by default, but Patina stops it, as with --only-passing";
@@ -147,7 +155,10 @@ function differing(
   return consul === patina ? [] : [{ name: `${field}:${service}`, service, node, id, field, consul, patina, reason }];
 }
 
-/** `node` is where Consul has an instance with the same id. */
+/**
+ * Explains an instance that only Patina has. `node` is the node on which Consul has an instance with the same id, if
+ * any.
+ */
 function whyExtra(node: string | undefined): string {
   return node === undefined
     ? "its row does not come from Consul, or Consul's token may not read its service or node"

@@ -1,4 +1,8 @@
-/** Differences that equal instances do not rule out: features of Consul that Patina lacks, and results that could not be compared. */
+/**
+ * Even if Consul and Patina list the same instances, a migration can break clients. This file describes two such risks
+ * for `patina consul compare`: Consul features that are in use and that Patina lacks, and data that could not be
+ * compared because Consul's ACLs hide it.
+ */
 import { z } from "zod";
 import { listedCheck, listedService } from "../follow/agent-state.js";
 import { BLIND_SPOT } from "../follow/blind-spots.js";
@@ -20,6 +24,7 @@ export const queryShape = z.object({
   Template: z.object({ Type: z.string() }).optional(),
 });
 
+/** For each kind of list, the ACL rule that a token needs in order to see all of it. */
 const RULES = {
   services: 'service_prefix ""',
   nodes: 'node_prefix ""',
@@ -29,7 +34,7 @@ const RULES = {
 };
 export type Listable = keyof typeof RULES;
 
-/** The whole id of a query without a name is a secret, since it lets anyone run that query. */
+/** Only this much of an unnamed query's id is shown, because anyone who knows the whole id can run the query. */
 const QUERY_ID_CHARS = 8;
 
 function unsupported(name: string, reason: string, more: Partial<Difference> = {}): Difference {
@@ -46,7 +51,11 @@ function unsupported(name: string, reason: string, more: Partial<Difference> = {
   };
 }
 
-/** One difference for each name, so that a deploy changes none. `region` is what Patina's nodes have under that metadata key. */
+/**
+ * Reports the fields that are set in Consul and that Patina does not return. Each is reported once rather than for each
+ * instance, so that a deploy does not change the list. `region` is the value that Patina's nodes have for the metadata
+ * key `region`.
+ */
 export function uncarriedFields(entries: readonly Entry[], region: string | undefined): Difference[] {
   const all = entries.flatMap(({ Node, Service, Checks }) => {
     const [service, node] = [Service.Service.toLowerCase(), Node.Node];
@@ -63,7 +72,10 @@ export function uncarriedFields(entries: readonly Entry[], region: string | unde
   return [...new Map(all.map((it) => [it.name, it])).values()];
 }
 
-/** A template may select any service, so it also counts if only some are `wanted`. */
+/**
+ * Reports the prepared queries for the `wanted` services. Templates are always reported, because they can select any
+ * service.
+ */
 export function preparedQueries(
   queries: readonly z.output<typeof queryShape>[],
   wanted: ReadonlySet<string> | undefined,
@@ -86,7 +98,10 @@ export function hidden(what: Listable): Difference {
   return unsupported(`hidden:${what}`, why, { field: "hidden", consul: "unknown" });
 }
 
-/** Even if the catalogs agree now, such a registrar may miss the next service. */
+/**
+ * Reports a registrar that cannot see all of its host's Consul services. Even if the catalogs agree now, it may miss
+ * the next service.
+ */
 export function blindRegistrar(node: string, problems: readonly string[]): Difference[] {
   const reasons = problems.flatMap((it) => (it.startsWith(BLIND_SPOT) ? it.slice(BLIND_SPOT.length) : []));
   return reasons.map((why) => unsupported(`registrar:${node}`, why, { node, field: "hidden", consul: "unknown" }));

@@ -1,4 +1,8 @@
-/** Where the registrar gets its answers for clients that also look services up. */
+/**
+ * With `--consul`, the registrar takes the place of a host's Consul agent, so clients also send it their service
+ * lookups. The registrar knows only its own worker's services, so it forwards those requests. They go either to the
+ * worker's Patina agent, or to the listener that `--consul-catalog` names.
+ */
 import { type PatinaClient, trustingFetch } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { relayed, type RelayedAnswer } from "@patina/consul-protocol";
@@ -6,11 +10,17 @@ import { API } from "@patina/contract";
 
 export type CatalogRelay = (request: Request) => Promise<RelayedAnswer>;
 
-/** After these times the client gets status 500. A blocking query takes up to ten minutes and a sixteenth. */
+/**
+ * After these timeouts the client gets status 500. A blocking query can wait for ten minutes, plus a sixteenth of that
+ * as jitter.
+ */
 const ANSWER_WITHIN_MS = 10_000;
 const BLOCKING_WITHIN_MS = 660_000;
 
-/** Asks with the registrar's own credential, since the programs of a host have none for Consul's local agent either. */
+/**
+ * Forwards lookups to the worker's agent with the registrar's own credential, because clients of a local Consul agent
+ * usually have none.
+ */
 export function ownAgent(client: PatinaClient): CatalogRelay {
   return async ({ url, signal }) => {
     const { pathname, searchParams } = new URL(url);
@@ -21,7 +31,10 @@ export function ownAgent(client: PatinaClient): CatalogRelay {
   };
 }
 
-/** Asks the `[consul]` listener of any agent, with the caller's token. Throws `bad-request`. */
+/**
+ * Forwards lookups to an agent's `[consul]` listener with the client's token. Throws `bad-request` if `base` is not a
+ * URL.
+ */
 export function consulListener(base: string): CatalogRelay {
   if (!/^https?:\/\//.test(base)) throw new AppError("bad-request", `--consul-catalog ${base} is not a URL`);
   return async ({ url, signal, headers: sent }) => {

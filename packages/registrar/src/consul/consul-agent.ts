@@ -1,4 +1,8 @@
-/** Stands in for Consul's local agent: services register themselves here. */
+/**
+ * The server behind `patina register --consul`, which takes the place of a host's local Consul agent. Services register
+ * themselves here with their existing Consul libraries, and the registrar writes them to Patina. The server requires no
+ * credential, so it listens only on loopback.
+ */
 import { foreignProblem, type Port, isSafeName, serveApi } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import type { Self } from "@patina/consul-protocol";
@@ -24,7 +28,10 @@ export class ConsulAgent implements Source {
   readonly #options: ConsulAgentOptions;
   readonly #registrations: Registrations;
 
-  /** Throws `bad-request` and `config-invalid`. */
+  /**
+   * Throws `bad-request` if the address is not on loopback, and `config-invalid` if the saved registrations are
+   * unreadable.
+   */
   constructor(options: ConsulAgentOptions) {
     const { address, place } = (this.#options = options);
     if (!isLoopback(parseAddress(address).host)) {
@@ -41,11 +48,18 @@ export class ConsulAgent implements Source {
     return this.#registrations.listing();
   }
 
+  /**
+   * Starts the server. `wake` asks the registrar to write its rows, and `untilListed` waits briefly until it has done
+   * so.
+   */
   async serve(health: Health, wake: () => void, untilListed: () => Promise<void>): Promise<Port> {
     const { address, catalog, self, say } = this.#options;
     const registrations = this.#registrations;
     // Checks start at once, since a service may report its health in its very next request.
-    const onChanged = (): void => (health.follow("consul", registrations.listing()), wake());
+    const onChanged = (): void => {
+      health.follow("consul", registrations.listing());
+      wake();
+    };
     onChanged();
     health.onGivenUp((id) => {
       try {

@@ -1,11 +1,14 @@
-/** The services and checks of this worker, as Consul's local agent lists them. */
+/**
+ * Lists this worker's services and health checks in the form that a local Consul agent uses, for the registrar's
+ * `/v1/agent/` routes. As in Consul, maintenance mode appears as an extra critical check. Containers are not included.
+ */
 import { checkOf } from "@patina/consul-protocol";
 import type { Health } from "../checks/health.js";
 import { type Found, WHOLE_WORKER } from "../listing.js";
 
 export type ListedCheck = ReturnType<typeof checkOf>;
 
-/** As in Consul, those of files are among them. */
+/** Returns the services that were registered through the API and, as in Consul, those from files. */
 export function localServices(health: Health): Found[] {
   return [...health.services("file"), ...health.services("consul")];
 }

@@ -1,4 +1,8 @@
-/** The routes with which programs read this worker's own services and their health, as at Consul's local agent. */
+/**
+ * The read-only `/v1/agent/` routes of `patina register --consul`. They return this worker's own services and their
+ * health, as a local Consul agent would. The responses come from the registrar's memory, without asking the Patina
+ * agent.
+ */
 import { hash32 } from "@patina/base";
 import { ConsulError, json, registered, route, type Self, USUAL_HEADERS } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
@@ -9,7 +13,7 @@ import { type ListedCheck, localChecks, localServices } from "./local-checks.js"
 const WORST_FIRST = ["maintenance", "critical", "warning", "passing"] as const;
 type Status = (typeof WORST_FIRST)[number];
 const HTTP_STATUS: Readonly<Record<Status, number>> = { maintenance: 503, critical: 503, warning: 429, passing: 200 };
-/** Consul's answers about a service's health have these fields in each check, without values. */
+/** In responses about a service's health, Consul includes these fields in each check, but leaves them empty. */
 const NO_DEFINITION = {
   HTTP: "",
   Header: null,
@@ -57,7 +61,10 @@ export function addLocalReads(app: Hono, health: Health, self: Self): void {
   }
 }
 
-/** A caller would act on the wrong services, or ask without a pause, if the parameter were ignored. */
+/**
+ * Rejects an unsupported parameter. Ignoring `filter` would return the wrong services, and ignoring `hash` would turn a
+ * client's long poll into a busy loop.
+ */
 function refuse({ req }: Context, parameter: string, advice: string): void {
   if (req.queries(parameter)?.some((value) => value !== "") === true)
     throw new ConsulError(400, `the registrar does not take the parameter "${parameter}" at ${req.path}. ${advice}`);

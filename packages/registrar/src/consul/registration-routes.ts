@@ -1,4 +1,8 @@
-/** The routes with which services register themselves at Consul's local agent, and report their health. */
+/**
+ * The routes of Consul's agent API with which services register and deregister, enter maintenance mode, and update
+ * their TTL checks. `patina register --consul` serves them. Before a change is acknowledged, the route waits briefly
+ * for its row to be written, so that a client normally sees its own registration.
+ */
 import { messageOf } from "@patina/base";
 import {
   addIdentityRoutes,
@@ -25,17 +29,17 @@ export interface Parts {
   readonly registrations: Registrations;
   readonly health: Health;
   readonly self: Self;
-  /** The registrations may have changed. */
+  /** Called after each request that may have changed the registrations. */
   readonly onChanged: () => void;
   /** Waits briefly for lookups to show the changes so far. */
   readonly untilListed: () => Promise<void>;
 }
 
 const BODY_BYTES_MAX = 64 << 10;
-/** The rest of a longer reason is dropped. */
+/** A longer maintenance reason is truncated. */
 const REASON_CHARS_MAX = 1000;
 
-/** `admit` throws for a caller that is refused. */
+/** `admit` runs for each request, and throws to reject it. */
 export function registrationRoutes(parts: Parts, admit: (c: Context) => void): Hono {
   const { health, self } = parts;
   const app = consulApp(admit);
@@ -46,7 +50,7 @@ export function registrationRoutes(parts: Parts, admit: (c: Context) => void): H
   addIdentityRoutes(app, self);
   addChanges(app, parts);
   addReports(app, parts);
-  addLocalReads(app, health, self); // Last, since `service/ID` matches the paths of changes too.
+  addLocalReads(app, health, self); // These come last, because `service/ID` would also match `service/register`.
   return app;
 }
 
@@ -91,6 +95,7 @@ function addChanges(app: Hono, { registrations, health, onChanged, untilListed }
   });
 }
 
+/** Returns a warning for each Consul namespace, partition or similar scope in the request that Patina does not have. */
 function ignoredScopes({ req }: Context): string[] {
   return foreignScopes(req).map(({ part, why }) => `${part} is ignored: ${why}`);
 }
@@ -112,7 +117,7 @@ function addReports(app: Hono, { health, untilListed }: Parts): void {
   });
 }
 
-/** Undefined if the request ends the maintenance. */
+/** Returns the reason for maintenance mode, or undefined if the request turns it off. */
 function reasonIn({ req }: Context, noun: "service" | "node"): string | undefined {
   const enable = req.query("enable");
   if (enable === undefined) throw new ConsulError(400, "Missing value for enable");

@@ -1,31 +1,36 @@
-/** What programs have registered: services, separate checks, and maintenance. Files keep them, because programs register only once. */
+/**
+ * Holds what clients have registered through the registrar's Consul API: services, checks that are defined outside a
+ * service ("separate" checks), and maintenance mode. Everything is saved to files, because a service registers only
+ * once, and must survive a restart of the registrar.
+ */
 import { AppError } from "@patina/base";
 import { completeCheck, type SeparateCheck, type Service } from "@patina/consul-protocol";
 import { type Listing, nameOf } from "../listing.js";
 import { StateFile, type StatePlace } from "../state-file.js";
 
-/** Further registrations get status 429. */
+/** Registrations beyond these limits get status 429. */
 const [SERVICES_MAX, SEPARATE_CHECKS_MAX] = [1000, 1000];
 
 interface Reported {
-  /** A sentence for each field that has no effect. */
+  /** A warning for each field of the registration that Patina ignores. */
   readonly unfollowed?: readonly string[];
 }
 
+/** Everything except the services, which have their own file. */
 interface Additions {
   readonly checks: readonly (SeparateCheck & Reported)[];
   /** Pairs of a service's id and a reason. */
   readonly maintenance: readonly (readonly [string, string])[];
 }
 
-/** A change whose file cannot be written throws, and does not happen. */
+/** Each change is written to disk first. If that fails, the method throws, and the change has no effect. */
 export class Registrations {
   readonly #servicesFile: StateFile<readonly (Service & Reported)[]>;
   readonly #additionsFile: StateFile<Additions>;
   #services: readonly (Service & Reported)[];
   #additions: Additions;
 
-  /** Throws `config-invalid`. */
+  /** Throws `config-invalid` if a saved file is unreadable. */
   constructor(place: StatePlace) {
     this.#servicesFile = new StateFile(place, "registered");
     this.#additionsFile = new StateFile(place, "additions");
@@ -42,7 +47,10 @@ export class Registrations {
     return { services: this.#services, checks, maintenance: new Map(maintenance), problems };
   }
 
-  /** Replaces a service with the same id. As in Consul, its maintenance stays, and so do its separate checks unless `isAlone`. */
+  /**
+   * Adds a service, or replaces the one with its id. As in Consul, its maintenance mode stays, and so do its separate
+   * checks unless `replacesChecks` is set.
+   */
   register(service: Service & Reported, isAlone: boolean): void {
     const others = this.#services.filter(({ id }) => id !== service.id);
     if (others.length >= SERVICES_MAX) throw new AppError("too-many", `this worker has ${SERVICES_MAX} services`);
@@ -55,7 +63,7 @@ export class Registrations {
     this.#add({ checks: this.#additions.checks.filter((it) => !isReplaced(it)) });
   }
 
-  /** False for an unknown id. */
+  /** Removes a service with its checks and maintenance mode. Returns false if the id is unknown. */
   deregister(id: string): boolean {
     if (!this.#services.some((it) => it.id === id)) return false;
     this.#setServices(this.#services.filter((it) => it.id !== id));
@@ -67,7 +75,7 @@ export class Registrations {
     return true;
   }
 
-  /** Replaces a check with the same id. */
+  /** Adds a separate check, which replaces any check with the same id. */
   registerCheck(added: SeparateCheck & Reported): void {
     const others = this.#additions.checks.filter(({ check }) => check.id !== added.check.id);
     if (others.length >= SEPARATE_CHECKS_MAX)
@@ -78,14 +86,17 @@ export class Registrations {
     this.#dropOwnCheck(added.check.id);
   }
 
-  /** False for an unknown id. */
+  /** Removes a check, whether it is separate or inside a service. Returns false if the id is unknown. */
   deregisterCheck(id: string): boolean {
     const { checks } = this.#additions;
     this.#add({ checks: checks.filter(({ check }) => check.id !== id) });
     return this.#dropOwnCheck(id) || this.#additions.checks.length < checks.length;
   }
 
-  /** Without a reason, the maintenance ends. As in Consul, the first reason stays. */
+  /**
+   * Turns maintenance mode on, or off if `reason` is undefined. If it is already on, the first reason stays, as in
+   * Consul.
+   */
   maintain(id: string, reason: string | undefined): void {
     const reasons = new Map(this.#additions.maintenance);
     if (reason === undefined) reasons.delete(id);
@@ -111,7 +122,7 @@ export class Registrations {
   }
 }
 
-/** A sentence for each other service that loses its check to a new one with the same id. */
+/** Returns a warning for each other service that loses a check because the new check has the same id. */
 function takenFrom(known: readonly SeparateCheck[], added: { id: string; serviceId: string }): string[] {
   return known
     .filter(({ serviceId, check }) => check.id === added.id && serviceId !== added.serviceId)

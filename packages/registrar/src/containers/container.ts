@@ -1,6 +1,9 @@
-/** A container as Docker and Podman describe it, and the settings that turn containers into services. */
+/**
+ * The types for `patina register --docker`, which registers a host's containers as services. `Container` is a container
+ * as Docker's or Podman's API describes it, and `ContainerSettings` holds the command's options.
+ */
 
-/** The used part of `GET /containers/ID/json`. */
+/** The fields that the registrar uses from the response to `GET /containers/ID/json`. */
 export interface Container {
   readonly Id: string;
   readonly State: {
@@ -32,11 +35,17 @@ export interface Container {
 export interface ContainerSettings {
   /** The worker's address. */
   readonly host: string;
-  /** Other hosts reach a container's own address. */
+  /**
+   * Set by `--internal`: other hosts can reach a container's own IP address, so that is registered instead of a
+   * published port.
+   */
   readonly isInternal: boolean;
-  /** The network of that address, for containers that are in it. */
+  /** With `isInternal`, the network whose address is used, provided that the container is in it. */
   readonly network: string | undefined;
-  /** The app of Compose's service `db` in the project `shop`: `db`, or `shop-db`. Undefined: `db`, with a warning if projects share it. */
+  /**
+   * How to name the app for Compose's service `db` in the project `shop`: `service` gives `db`, and `project` gives
+   * `shop-db`. The default is `db`, with a warning if several projects share that name.
+   */
   readonly composeNames: "service" | "project" | undefined;
 }
 

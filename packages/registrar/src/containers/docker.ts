@@ -1,4 +1,8 @@
-/** Lists the containers of Docker or Podman, and follows their events. It sends only GET requests, so a read-only proxy of the socket is enough. */
+/**
+ * The registrar's source for `--docker`. It lists the containers of Docker or Podman as services, and follows the event
+ * stream to notice changes at once. It sends only GET requests, so it works through a read-only proxy of Docker's
+ * socket.
+ */
 import { once } from "node:events";
 import { get, type IncomingMessage } from "node:http";
 import { createInterface } from "node:readline";
@@ -13,7 +17,7 @@ import { servicesOf } from "./services.js";
 import { isEnding } from "./stop-signal.js";
 
 const TIMEOUT_MS = 10_000;
-/** Also how often Podman is asked which containers run. */
+/** The pause before a retry, which is also the interval at which Podman is polled. */
 const RETRY_AFTER_MS = 1000;
 const CHANGES = /^(create|start|restart|die|stop|kill|pause|unpause|destroy|remove|health_status)/;
 
@@ -22,18 +26,21 @@ interface DockerEvent {
   readonly Actor?: { readonly ID?: string; readonly Attributes?: { readonly signal?: string } };
 }
 
-/** The used part of an entry of `GET /containers/json`. */
+/** The fields that the registrar uses from an entry of `GET /containers/json`. */
 interface Listed extends Pick<Container, "Id" | "NetworkSettings"> {
   readonly State?: string;
   readonly Status?: string;
 }
 
 interface Known {
-  /** Its entry in the list when it was inspected. Undefined once an event has named it, or its inspection has failed. */
+  /**
+   * A summary of the container's list entry when it was last inspected. An event or a failed inspection clears it,
+   * which forces a new inspection.
+   */
   outline?: string | undefined;
   container?: Container | undefined;
   failure?: string | undefined;
-  /** When it got each signal since it started. */
+  /** When the container received each signal since it started. */
   readonly signals: Map<string, number>;
 }
 
@@ -42,7 +49,7 @@ export class Docker implements Source {
   readonly #settings: ContainerSettings;
   readonly #known = new Map<string, Known>();
   #isPodman = false;
-  /** The containers that ran in the last list. */
+  /** The ids of the running containers in the last listing, joined into one text for comparison. */
   #running = "";
 
   /** `place` is the path of a socket, or a `tcp://` URL. */
@@ -83,13 +90,16 @@ export class Docker implements Source {
       known.failure = undefined;
     } catch (thrown) {
       [known.outline, known.failure] = [undefined, messageOf(thrown).replace(entry.Id, "ID")];
-      // Its last description stays, but the list knows better whether it runs.
+      // Keep the last description, but believe the list if it says that the container is no longer running.
       if (known.container !== undefined && entry.State !== undefined && entry.State !== "running")
         known.container = { ...known.container, State: { Status: entry.State } };
     }
   }
 
-  /** Also calls `onChanged` whenever the stream has opened, so that no event falls between a list and the stream. */
+  /**
+   * Follows the event stream, and reconnects if it breaks. Each new connection triggers a listing, because events may
+   * have been missed.
+   */
   async #followEvents(onChanged: () => void, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
@@ -99,22 +109,27 @@ export class Docker implements Source {
         for await (const line of createInterface({ input }))
           if (this.#take(JSON.parse(line) as DockerEvent)) onChanged();
       } catch {
-        onChanged(); // The list meets the same fault, and reports it.
+        onChanged(); // The resulting `list` runs into the same error, and reports it.
       }
       await delay(RETRY_AFTER_MS, undefined, { signal }).catch(() => undefined);
     }
   }
 
-  /** Podman sends no event when it begins to stop a container, but no longer lists it as running. Failed inspections are repeated here too. */
+  /**
+   * Polls Podman, which sends no event when it begins to stop a container, but stops listing it as running. The loop
+   * also retries failed inspections.
+   */
   async #poll(onChanged: () => void, signal: AbortSignal): Promise<void> {
     for (; !signal.aborted; await delay(RETRY_AFTER_MS, undefined, { signal }).catch(() => undefined)) {
       if ([...this.#known.values()].some(({ failure }) => failure !== undefined)) onChanged();
       if (!this.#isPodman) continue;
-      const running = await this.#read<Listed[]>("/containers/json").catch(() => undefined); // The list reports it.
+      // `list` reports a failure.
+      const running = await this.#read<Listed[]>("/containers/json").catch(() => undefined);
       if (running === undefined || runningIn(running) !== this.#running) onChanged();
     }
   }
 
+  /** Applies an event, and returns whether it can affect the services. */
   #take({ Action = "", Actor: { ID = "", Attributes } = {} }: DockerEvent): boolean {
     if (!CHANGES.test(Action)) return false;
     const known = this.#knownOf(ID);
@@ -130,7 +145,7 @@ export class Docker implements Source {
     return known;
   }
 
-  /** Undefined for a container that has been removed meanwhile. */
+  /** Returns undefined for status 404, as when a container has just been removed. */
   async #read<T>(path: string): Promise<T | undefined> {
     const response = await this.#open(path, AbortSignal.timeout(TIMEOUT_MS));
     this.#isPodman ||= "libpod-api-version" in response.headers;
@@ -148,7 +163,10 @@ export class Docker implements Source {
   }
 }
 
-/** A container that was told to end loses its traffic at once, so that connections can drain. */
+/**
+ * Marks a container as stopping as soon as it has received its stop signal, so that its connections can drain before it
+ * exits.
+ */
 function asItIsNow({ container, signals }: Known): Container[] {
   if (container === undefined) return [];
   const { monotonicMs } = systemNow();
@@ -156,7 +174,10 @@ function asItIsNow({ container, signals }: Known): Container[] {
   return [isTold ? { ...container, State: { Status: "stopping" } } : container];
 }
 
-/** `Status` also has the container's age, which is no change. */
+/**
+ * Summarises a list entry to detect changes. It takes only the health from `Status`, because that text also has the
+ * container's age.
+ */
 function outlineOf({ State, Status = "", NetworkSettings }: Listed): string {
   return JSON.stringify([State, /\(.*health.*\)/.exec(Status)?.[0], NetworkSettings?.Networks]);
 }

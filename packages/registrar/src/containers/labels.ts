@@ -1,4 +1,8 @@
-/** Reads a container's labels: Patina's, and Registrator's `SERVICE_*`, which may also be variables and may name a port. */
+/**
+ * Reads the labels that tell the registrar how to register a container. There are two families: Patina's own `patina.*`
+ * labels, and the `SERVICE_*` settings of Registrator, which registers containers in Consul. Registrator's settings can
+ * also be environment variables, and can apply to a single port, as in `SERVICE_80_NAME`.
+ */
 import { type Address, formatAddress } from "@patina/endpoints";
 import type { Container } from "./container.js";
 
@@ -7,7 +11,10 @@ export type Labels = Readonly<Record<string, string | undefined>>;
 const OF_PATINA = /^patina\.(app|port|network|check|tags|weight|ignore|meta\..+)$/;
 const CHECK_KEYS = "HTTPS?|HTTPS?_METHOD|TCP|GRPC|GRPC_USE_TLS|TLS_SKIP_VERIFY|INTERVAL|TIMEOUT|INITIAL_STATUS";
 const OF_REGISTRATOR = new RegExp(`^SERVICE_(\\d+_)?(NAME|TAGS|IGNORE|CHECK_(${CHECK_KEYS}))$`);
-/** Programs have variables such as `SERVICE_URL` for themselves. Only these are surely meant for a registrar. */
+/**
+ * Matches the environment variables that are clearly meant for a registrar. Others, such as `SERVICE_URL`, may belong
+ * to the application.
+ */
 const MEANT_VARIABLE = /^SERVICE_(\d+_|CHECK_|ID$)/;
 
 export function labelsOf({ Config }: Container): Labels {
@@ -28,14 +35,14 @@ export function isOn(value: string | undefined): boolean {
   return !["", "false"].includes(value ?? "");
 }
 
-/** The ports for which `SERVICE_PORT_KEY` is set. `key` is a pattern. */
+/** Returns the ports for which `SERVICE_<port>_<key>` is set. `key` is a regular expression. */
 export function portsWith(labels: Labels, key: string): number[] {
   const pattern = new RegExp(`^SERVICE_(\\d+)_${key}$`);
   const ports = Object.entries(labels).flatMap(([name, value]) => (isOn(value) && pattern.exec(name)?.[1]) || []);
   return [...new Set(ports.map(Number))].sort((a, b) => a - b);
 }
 
-/** Registrator's value for one port: its own, or else the container's. */
+/** Returns a Registrator setting for one port, and falls back on the setting for the whole container. */
 export function valueFor(labels: Labels, port: number | undefined, key: string): string | undefined {
   return labels[`SERVICE_${port}_${key}`] ?? labels[`SERVICE_${key}`];
 }
@@ -44,7 +51,7 @@ export function withPrefix(labels: Labels, prefix: string): [string, string][] {
   return Object.entries(labels).flatMap(([name, value = ""]) => (name.startsWith(prefix) ? [[name, value]] : []));
 }
 
-/** The definition of the check in `patina.check`. Throws for a mistake. */
+/** Converts the label `patina.check` to a check definition. Throws if the label is invalid. */
 export function ownCheck(label: string | undefined): object | undefined {
   if (label === undefined) return undefined;
   const [whole, path] = /^(?:tcp|http:(\/\S*))(?: +(?:every|timeout)=\S+)*$/.exec(label.trim()) ?? [];

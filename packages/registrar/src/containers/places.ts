@@ -1,11 +1,15 @@
-/** Decides at which address other hosts reach a port of a container. */
+/**
+ * Works out the address at which other hosts can reach a container's port, so that the registrar can register it. By
+ * default that is the worker's address and the published port. With host networking it is the port itself, and with
+ * `--internal` it is the container's own IP address.
+ */
 import { isLoopback } from "@patina/system";
 import type { Container, ContainerSettings } from "./container.js";
 
 export interface ContainerAddress {
-  /** Empty for the worker's. */
+  /** The IP address, or empty for the worker's own address. */
   readonly address: string;
-  /** 0 for none. */
+  /** The port, or 0 if there is none. */
   readonly port: number;
 }
 
@@ -15,7 +19,10 @@ export interface Placed {
   readonly problem?: string;
 }
 
-/** The ports that may be a service's, the lowest first. UDP counts only where there is no TCP. */
+/**
+ * Returns the container ports that could be a service's port, lowest first. It prefers reachable ports, and uses UDP
+ * only if there is no TCP port.
+ */
 export function usablePorts(container: Container, settings: ContainerSettings, unwanted: readonly number[]): number[] {
   const { Config, NetworkSettings } = container;
   const all = Object.keys({ ...Config.ExposedPorts, ...NetworkSettings?.Ports })
@@ -60,11 +67,12 @@ function inNetwork({ Config, NetworkSettings }: Container, port: number, setting
   return { place: { address, port }, problem };
 }
 
+/** Whether clients connect to the container's ports directly, so that they need not be published. */
 function isDirect({ HostConfig }: Container, { isInternal }: ContainerSettings): boolean {
   return isInternal || HostConfig?.NetworkMode === "host";
 }
 
-/** The good ones, or all if none is good. */
+/** Returns the items that satisfy `isGood`, or all items if none does. */
 function preferring<T>(all: readonly T[], isGood: (it: T) => boolean): readonly T[] {
   return all.some(isGood) ? all.filter(isGood) : all;
 }

@@ -1,4 +1,8 @@
-/** Decides which services the containers are: one for a container's name, and one for each named port. */
+/**
+ * Converts Docker containers to the services that the registrar registers. A container has a main service if
+ * `patina.app`, `SERVICE_NAME` or Compose gives it a name. It has one more service for each port that is named by a
+ * label such as `SERVICE_80_NAME`. Labels that are ambiguous or have no effect are reported as problems.
+ */
 import { messageOf } from "@patina/base";
 import { type Check, readService } from "@patina/consul-protocol";
 import type { Found, Listing } from "../listing.js";
@@ -29,13 +33,13 @@ interface Reading {
 interface Named {
   readonly id: string;
   readonly name: string;
-  /** The container's own. */
+  /** The port inside the container, not the published one. */
   readonly port: number | undefined;
-  /** It has the container's name, and not that of one port. */
+  /** Whether this is the container's main service, rather than that of a named port. */
   readonly isMain: boolean;
 }
 
-/** A container with an invalid label is left out. Only running containers have problems. */
+/** A container with an invalid label is left out. Problems are reported only for running containers. */
 export function servicesOf(containers: readonly Container[], settings: ContainerSettings): Listing {
   const [services, problems]: [Found[], string[]] = [[], []];
   const wanted = containers.filter((it) => !isLeftOut(labelsOf(it)));
@@ -53,7 +57,10 @@ export function servicesOf(containers: readonly Container[], settings: Container
   return { services, problems: [...problems, ...(settings.composeNames === undefined ? sharedNames(wanted) : [])] };
 }
 
-/** `compose run` makes containers with the labels of a service, which do not serve. */
+/**
+ * Skips ignored containers, and the one-off containers of `compose run`, which have a service's labels but do not serve
+ * it.
+ */
 function isLeftOut(labels: Labels): boolean {
   return isOn(labels["patina.ignore"] ?? labels["SERVICE_IGNORE"]) || labels["com.docker.compose.oneoff"] === "True";
 }
@@ -73,7 +80,7 @@ function namesIn(reading: Reading): Named[] {
   const name = labels["patina.app"] ?? labels["SERVICE_NAME"] ?? composed;
   const main = name === undefined ? undefined : mainPort(reading, name, named, ignored);
   if (name !== undefined && main !== undefined) {
-    // The main service takes the place of a named port that repeats it, since it reads that port's labels too.
+    // If a named port duplicates the main service, keep only the main service, which reads that port's labels too.
     const repeated = all.findIndex((it) => it.name === name && it.port === main.port);
     if (repeated !== -1) all.splice(repeated, 1);
     all.unshift({ id, name, port: main.port, isMain: true });
@@ -94,7 +101,10 @@ function namesIn(reading: Reading): Named[] {
   return all;
 }
 
-/** The lowest port that has no name of its own, unless a label chooses one. Undefined if all its ports are ignored. */
+/**
+ * Chooses the main service's port: `patina.port`, or else the lowest port without a name of its own. Returns undefined
+ * if all ports are ignored.
+ */
 function mainPort(
   { container, labels, settings, say }: Reading,
   name: string,
@@ -152,7 +162,10 @@ function serviceOf({ id, name, port, isMain }: Named, reading: Reading, isFirst:
   };
 }
 
-/** A label that names a port for Traefik means the container's. Traefik joins it with the row's host, so it becomes the published one. */
+/**
+ * Converts Traefik's labels to tags. A container port in a label is replaced by the published port, because Traefik
+ * combines it with the registered host.
+ */
 function traefikTags({ container, labels, settings, say }: Reading): string[] {
   const published = Object.values(container.NetworkSettings?.Ports ?? {}).flatMap((it) => it ?? []);
   return withPrefix(labels, "traefik.")
@@ -172,7 +185,10 @@ function stateOf({ State: { Status, Health } }: Container): Pick<Found, "state" 
   return { state: Health?.Status === "starting" ? "created" : "started" };
 }
 
-/** Two projects that each have a `db` hardly mean the same one. */
+/**
+ * Warns if Compose projects share a service name. Two projects that each have a `db` would become one app, which is
+ * rarely intended.
+ */
 function sharedNames(containers: readonly Container[]): string[] {
   const projects = new Map<string, Set<string>>();
   for (const labels of containers.filter(({ State }) => State.Status === "running").map(labelsOf)) {

@@ -1,4 +1,8 @@
-/** Finds the services and checks of one file. A file in Consul's form has Consul's defaults; TOML, and JSON with one bare service, have Patina's. */
+/**
+ * Extracts the services and health checks from the parsed files of `patina register --services`, and combines those of
+ * all files. A file's form decides which defaults its checks get. HCL, and JSON with a `service` or `services` key, get
+ * Consul's defaults. TOML, and JSON with a service's fields at the top level, get Patina's.
+ */
 import { messageOf, quoted } from "@patina/base";
 import {
   type Dialect,
@@ -22,10 +26,13 @@ const [SERVICE_KEYS, CHECK_KEYS] = [
   ["service", "services"],
   ["check", "checks"],
 ];
-/** One of these at the top makes the whole file one service. */
+/** If a file has one of these keys at its top level, the whole file is one service. */
 const OF_A_BARE_SERVICE = ["name", "id", "port", "address", "tags"];
 
-/** Undefined if it has neither services nor checks, as the file with the settings of Consul's agent. Throws for a mistake. */
+/**
+ * Returns undefined if the file has neither services nor checks, like the settings file of a Consul agent. Throws if a
+ * definition is invalid.
+ */
 export function definitionsIn(document: unknown, format: Format): Definitions | undefined {
   if (Array.isArray(document)) return servicesOf(document, "patina");
   if (!isRecord(document)) throw new Error("it must be an object with a service");
@@ -38,7 +45,8 @@ export function definitionsIn(document: unknown, format: Format): Definitions | 
     if (named(CHECK_KEYS).length === 0 || format === "toml") return undefined;
   }
   const { services, problems } = servicesOf(under(SERVICE_KEYS), dialect);
-  // In TOML, `[check]` below `[service]` is far more likely a slip than a check of the whole worker.
+  // In TOML, `[check]` after `[service]` is much more likely a typo for `[service.check]` than a check of the whole
+  // worker.
   const known = named(format === "toml" ? SERVICE_KEYS : [...SERVICE_KEYS, ...CHECK_KEYS]);
   const separate = checksOf(format === "toml" ? [] : under(CHECK_KEYS));
   const others = Object.keys(document).filter((name) => !known.includes(name));
@@ -55,7 +63,10 @@ function servicesOf(documents: readonly unknown[], dialect: Dialect): Definition
   return { services: read.map(({ service }) => service), checks: [], problems };
 }
 
-/** A kind of check that Patina lacks is left out. Throws for a mistake, since a failing service would start without its check. */
+/**
+ * Reads the checks outside any service. A check of an unsupported kind is skipped and reported. An invalid check
+ * throws, because skipping it could send traffic to a failing service.
+ */
 function checksOf(documents: readonly unknown[]): Omit<Definitions, "services"> {
   const [checks, problems]: [SeparateCheck[], string[]] = [[], []];
   for (const [at, document] of documents.entries()) {
@@ -72,7 +83,10 @@ function checksOf(documents: readonly unknown[]): Omit<Definitions, "services"> 
   return { checks, problems };
 }
 
-/** Joins the definitions of all files, by their paths. Without `takesReports`, nothing can report to a TTL check. */
+/**
+ * Combines the definitions of all files, which are keyed by path. `takesReports` says whether the Consul API is served,
+ * which TTL checks need for their updates.
+ */
 export function joined(files: ReadonlyMap<string, Definitions>, takesReports: boolean): Definitions {
   const [services, checks] = [new Map<string, Service>(), new Map<string, SeparateCheck>()];
   const problems: string[] = [];

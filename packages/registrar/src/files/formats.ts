@@ -1,4 +1,7 @@
-/** Turns the text of a TOML, JSON or HCL file into plain values. Errors quote no value, since the file may hold tokens. */
+/**
+ * Parses a service definition file in TOML, JSON or HCL into plain values, for `patina register --services`. Error
+ * messages never quote a value, because the file may contain tokens.
+ */
 import { quoted } from "@patina/base";
 import { isRecord, plainKey } from "@patina/consul-protocol";
 import { jsonMistake, RpcWorker } from "@patina/system";
@@ -7,7 +10,10 @@ import { parse as parseToml, TomlError } from "smol-toml";
 export const FORMATS = ["toml", "json", "hcl"] as const;
 export type Format = (typeof FORMATS)[number];
 
-/** HCL gives a list for every block. These are the ones that may be repeated. */
+/**
+ * The HCL parser returns a list for every block. These blocks may really be repeated, and all others are merged into
+ * one object.
+ */
 const LISTS = new Set(["service", "services", "check", "checks"]);
 
 interface Parsed {
@@ -17,7 +23,10 @@ interface Parsed {
 
 export type HclThread = RpcWorker<string>;
 
-/** A large HCL file takes seconds, in which no lease would be renewed. The thread starts with the first text. Close it. */
+/**
+ * Creates the thread that parses HCL. A large file takes seconds, during which the main thread must keep renewing the
+ * registrar's lease. The thread starts on first use, and the caller must close it.
+ */
 export function hclThread(program = new URL("./hcl.worker.js", import.meta.url)): HclThread {
   return new RpcWorker(program, undefined, "reading HCL");
 }

@@ -1,4 +1,8 @@
-/** Reads services from the files of a directory. A file with a mistake keeps its last good services, also over a restart. */
+/**
+ * The registrar's source for `--services`, which reads service definitions from the files in a directory. If a file
+ * becomes invalid, its last valid services stay registered, so that a typo does not take them out of traffic. Those
+ * definitions are saved, and so also survive a restart.
+ */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -9,16 +13,22 @@ import { StateFile, type StatePlace } from "../state-file.js";
 import { type Definitions, definitionsIn, joined } from "./definitions.js";
 import { FORMATS, type HclThread, hclThread, parseText } from "./formats.js";
 
-/** Reading again also notices a directory or a link that was replaced, which a watch of the file system does not. */
+/**
+ * The directory is polled, because a file system watch would not notice that the directory or a symbolic link was
+ * replaced.
+ */
 const LOOK_EVERY_MS = 1000;
-/** A larger file counts as one with a mistake. */
+/** A larger file counts as invalid. */
 const FILE_BYTES_MAX = 4 << 20;
 const NOTHING: Definitions = { services: [], checks: [], problems: [] };
 
-/** By the file's name. Null for a file that had a mistake before the registrar first looked, so that any row may be its own. */
+/**
+ * The last valid definitions of each file, by name. Null means that the file was already invalid when the registrar
+ * first read the directory, so any existing row might belong to it.
+ */
 type LastGood = ReadonlyMap<string, Definitions | null>;
 
-/** Without `definitions`, the last good ones stay. */
+/** The result of reading one file. If it has no `definitions`, the file's last valid ones stay in use. */
 interface Reading {
   readonly text?: string;
   readonly definitions?: Definitions;
@@ -31,16 +41,22 @@ export class ServiceFiles implements Source {
   readonly #takesReports: boolean;
   readonly #hclProgram: URL | undefined;
   readonly #memory: StateFile<[string, Definitions | null][]>;
-  /** The services that were remembered at the start. Their files are known. */
+  /**
+   * The ids of the services that were saved before this start. Their files are known, so they cannot belong to a file
+   * with unknown content.
+   */
   readonly #remembered: ReadonlySet<string>;
   #good: LastGood | undefined;
   #readings = new Map<string, Reading>();
   #last: Promise<unknown> = Promise.resolve();
-  /** The result of the latest look as text, whether the registrar or the watch asked for it. */
+  /** The result of the latest scan as text, whether the registrar or `watch` asked for it. */
   #lastResult = "";
   #onChanged: (() => void) | undefined;
 
-  /** `takesReports`: services can report to TTL checks. Throws `config-invalid`. */
+  /**
+   * `takesReports` says whether services can update TTL checks. Throws `config-invalid` if the saved state is
+   * unreadable.
+   */
   constructor(dir: string, place: StatePlace, takesReports: boolean, hclProgram?: URL) {
     this.#hclProgram = hclProgram;
     this.#dir = dir;
@@ -51,7 +67,7 @@ export class ServiceFiles implements Source {
     this.#remembered = new Set(saved?.flatMap(([, file]) => file?.services.map(({ id }) => id) ?? []));
   }
 
-  /** One look at a time, so that an older one never overwrites a newer. */
+  /** Scans run one at a time, so that an older result never overwrites a newer one. */
   async list(): Promise<Listing> {
     const listing = this.#last.then(async () => this.#look());
     this.#last = listing.catch(messageOf).then((result) => this.#reportIfChanged(JSON.stringify(result)));
@@ -67,8 +83,8 @@ export class ServiceFiles implements Source {
   }
 
   /**
-   * Compares with the latest look of any caller. If the watch compared only its own looks, a file that the registrar had read
-   * between two of them could be deleted unnoticed.
+   * Compares a result with the latest scan of any caller. If `watch` compared only its own scans, a file could be
+   * created, registered and deleted between two of them, and its deletion would go unnoticed.
    */
   #reportIfChanged(result: string): void {
     if (result !== this.#lastResult) this.#onChanged?.();
@@ -95,13 +111,14 @@ export class ServiceFiles implements Source {
     };
   }
 
-  /** Returns the problems. */
+  /** Saves the last valid definitions. A failure is returned as a problem. */
   #save(good: LastGood): string[] {
     try {
       this.#memory.write([...good]);
       return [];
     } catch (thrown) {
-      const { code = "it fails" } = thrown as NodeJS.ErrnoException; // The message names a new temporary file each time.
+      // Use only the code, because the message names a different temporary file each time.
+      const { code = "it fails" } = thrown as NodeJS.ErrnoException;
       return [`cannot write ${this.#memory.path} (${code}), so a restart forgets which rows a file has: set --state`];
     }
   }
@@ -110,7 +127,8 @@ export class ServiceFiles implements Source {
 function lastGood(name: string, { definitions, isMistake }: Reading, before: LastGood | undefined): Definitions | null {
   if (definitions !== undefined) return definitions;
   const last = before === undefined ? null : before.get(name);
-  return last ?? (last === null && isMistake === true ? null : NOTHING);
+  if (last === null) return isMistake === true ? null : NOTHING;
+  return last ?? NOTHING;
 }
 
 async function read(path: string, before: Reading | undefined, thread: HclThread): Promise<Reading> {
@@ -125,13 +143,15 @@ async function read(path: string, before: Reading | undefined, thread: HclThread
     const { document, problems } = await parseText(text, format, thread);
     const found = definitionsIn(document, format);
     if (found !== undefined) return { text, definitions: { ...found, problems: [...problems, ...found.problems] } };
-    // Consul's users turn a service off by making comments of its lines. An empty file may be half written.
+    // Consul users turn a service off by commenting it out, so such a file's services are removed. A completely empty
+    // file may be half written, so it keeps them.
     if (format === "hcl" && text.trim() !== "")
       return { text, definitions: NOTHING, problem: `${path} is ignored: it defines no service` };
     return { text, problem: `${path} is ignored, and any rows of it stay: it defines no service` };
   } catch (thrown) {
     const problem = `${path} is ignored, and its rows stay: ${messageOf(thrown)}`;
-    const hasThreadDied = thrown instanceof AppError && thrown.code === "internal"; // The next look tries again.
+    // Without `text`, the next scan parses the file again.
+    const hasThreadDied = thrown instanceof AppError && thrown.code === "internal";
     return { ...(text === undefined || hasThreadDied ? {} : { text }), problem, isMistake: true };
   }
 }

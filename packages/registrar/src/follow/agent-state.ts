@@ -1,4 +1,8 @@
-/** Turns the services and checks of Consul's agent into a listing. */
+/**
+ * With `--from-consul`, the registrar mirrors the services of the host's real Consul agent. This file converts that
+ * agent's lists of services and checks to the registrar's own form. Consul keeps running the checks, so only their
+ * results are copied.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { messageOf, quoted } from "@patina/base";
 import { defaultPort, readService } from "@patina/consul-protocol";
@@ -6,7 +10,7 @@ import { z } from "zod";
 import type { Found, Listing } from "../listing.js";
 import { uncarriedIn } from "./uncarried.js";
 
-/** It keeps the other fields, so that they can be reported. */
+/** A service as Consul lists it. Unknown fields are kept, so that they can be reported as ignored. */
 export const listedService = z.looseObject({
   ID: z.string(),
   Service: z.string(),
@@ -34,23 +38,26 @@ export type ListedCheck = z.output<typeof listedCheck>;
 
 /** One service of Consul. */
 export interface Entry {
-  /** Undefined for one that no row can stand for. */
+  /** Undefined if Patina cannot represent the service. `problems` then says why. */
   readonly service?: Found;
   readonly maintenance?: string;
   readonly problems: readonly string[];
 }
 
-/** By id. */
+/** The entries by service id. */
 export type Entries = ReadonlyMap<string, Entry>;
 
 const MAINTENANCE = /^_(node|service)_maintenance/;
 
-/** Connect's proxies and gateways are of no use without the mesh, and neither is Consul's entry for its servers. */
+/**
+ * Whether a service should be mirrored. Connect's proxies and gateways are useless without the mesh, and so is Consul's
+ * entry for its own servers.
+ */
 export function isPlain({ Kind, Service }: ListedService): boolean {
   return Kind === "" && Service !== "consul";
 }
 
-/** A check without a service counts for all. */
+/** Combines each service with its checks. A check without a service id applies to all services. */
 export function entriesOf(services: readonly ListedService[], checks: readonly ListedCheck[]): Entries {
   const byService = new Map<string, ListedCheck[]>();
   for (const check of checks.toSorted((a, b) => (a.CheckID < b.CheckID ? -1 : 1)))
@@ -82,12 +89,14 @@ function entryOf(listed: ListedService, checks: readonly ListedCheck[]): Entry {
   }
 }
 
-/** Every reader of the region sees an output, so it lacks the password and the query of a URL. */
+/**
+ * Removes passwords and queries from the URLs in a check's output, which anyone with read access to the region can see.
+ */
 function withoutSecrets(output: string): string {
   return output.replaceAll(/(https?:\/\/)(?:[^\s/]*@)?([^\s?"]*)(?:\?[^\s"]*[^\s":])?/g, "$1$2");
 }
 
-/** An output may differ with every run of its check, which is no change. */
+/** Whether two entries are equal apart from the text of their checks' outputs, which may differ on every probe. */
 export function isAlike(a: Entry | undefined, b: Entry | undefined): boolean {
   const outline = (it: Entry | undefined): unknown => {
     const results = it?.service?.results?.map(({ name, status, output }) => [name, status, output === ""]);
@@ -97,8 +106,9 @@ export function isAlike(a: Entry | undefined, b: Entry | undefined): boolean {
 }
 
 /**
- * Consul lists services and checks apart, and a reload takes both away for a moment. So one look may show a failing service without its
- * check, or none at all. A service changes only where two looks agree.
+ * Updates the `known` entries, but only where two consecutive polls agree. Consul lists services and checks in separate
+ * requests, and a reload briefly removes both. A single poll may therefore miss a service, or show a failing service
+ * without its check.
  */
 export function agreed(known: Entries, first: Entries, second: Entries): Entries {
   const ids = new Set([...known.keys(), ...second.keys()]);

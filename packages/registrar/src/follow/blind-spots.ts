@@ -1,4 +1,8 @@
-/** Consul answers with status 200 even if the token hides services or the agent belongs to another host, so the registrar checks for both. */
+/**
+ * Detects two mistakes that make `patina register --from-consul` silently miss services. Its Consul token may not be
+ * allowed to read all services, or it may be mirroring the Consul agent of another host. Consul responds with status
+ * 200 in both cases, so the registrar looks for other signs, and reports a problem.
+ */
 import type { WorkerPlace } from "../worker-address.js";
 import type { Reply } from "./consul-api.js";
 
@@ -10,13 +14,16 @@ export interface FollowingWorker {
   readonly place: Pick<WorkerPlace, "resolved">;
 }
 
+/** What Consul's responses reveal about the agent and the token. */
 export interface Sight extends Pick<Reply, "isFiltered" | "remoteIp"> {
-  /** The name of Consul's node. Without further rights, only a check reveals it. */
+  /**
+   * The name of Consul's node. With a token that may only read services, the name is known only if there is a check.
+   */
   readonly node: string | undefined;
 }
 
 export function blindSpotsOf({ isFiltered, remoteIp, node }: Sight, { name, place }: FollowingWorker): string[] {
-  // If Consul or the registrar runs in a container, the host's own agent also has a remote address.
+  // A remote address alone proves nothing, because Consul or the registrar may be running in a container on this host.
   const isOwn =
     remoteIp === undefined || place.resolved.includes(remoteIp) || node?.toLowerCase() === name.toLowerCase();
   const ofToken = `the registrar's token is missing or may not read all services. Give it a token with service_prefix "" { policy = "read" }`;

@@ -1,4 +1,7 @@
-/** Reads from a real Consul, which it finds by Consul's usual variables. No request changes anything there. */
+/**
+ * A read-only HTTP client for a real Consul agent, used by `patina register --from-consul` and `patina consul compare`.
+ * It takes its address, token and TLS settings from Consul's usual environment variables, such as `CONSUL_HTTP_ADDR`.
+ */
 import { once } from "node:events";
 import { readdirSync, statSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
@@ -17,26 +20,32 @@ const USUAL_ADDRESS = "127.0.0.1:8500";
 const ANSWER_WITHIN_MS = 5000;
 /** A longer answer fails the request. */
 const ANSWER_CHARS_MAX = 64 << 20;
-/** Of all lists and objects in an answer together. An instance with two checks has about a hundred. */
+/** The most values in all arrays and objects of one response. An instance with two checks has about a hundred. */
 const ANSWER_VALUES_MAX = 2_500_000;
-/** Of Consul's own words in an error. */
+/** How much of Consul's response an error message quotes. */
 const REASON_CHARS_MAX = 200;
 const HINT = "Check CONSUL_HTTP_ADDR, and for TLS CONSUL_HTTP_SSL and CONSUL_CACERT.";
 const FILE_HINT = "Correct the variable CONSUL_* that names it.";
 export const TOKEN_HINT = "Set CONSUL_HTTP_TOKEN or CONSUL_HTTP_TOKEN_FILE to a token that may read all services.";
 
-/** Only an ACL rule for all names covers this one. */
+/** A name that no real service has. A token may read it only if an ACL rule covers all names. */
 export const ANY_NAME = "~any";
 
-/** Consul gives a service's health with these: passing, warning and critical. */
+/** The HTTP statuses with which Consul reports a service as passing, warning and critical. */
 export const HEALTH_STATUSES = [200, 429, 503];
 
-/** Consul tidies a path before it reads it, even an encoded one, and refuses unprintable characters. So no path can name the id `http://a` or `..`. */
+/**
+ * Whether a name can be used in a request path. Consul normalises paths, even encoded ones, and rejects unprintable
+ * characters, so ids such as `http://a` or `..` cannot.
+ */
 export function fitsPath(name: string): boolean {
   return !/(^|\/)(\/|\.\.?(\/|$))|(?! )[\p{C}\p{Z}]/u.test(name);
 }
 
-/** Unlike any list, this path gets status 403 for a token that may not read the name. */
+/**
+ * Returns the path for a service's health. If the token may not read the service, this route returns 403, whereas lists
+ * just omit it.
+ */
 export function healthOfName(name: string): string {
   return `/v1/agent/health/service/name/${encodeURIComponent(name)}`;
 }
@@ -44,9 +53,9 @@ export function healthOfName(name: string): string {
 export interface Reply {
   readonly status: number;
   readonly body: string;
-  /** Consul says that its ACLs have hidden some results. Older versions never say so. */
+  /** Whether Consul says that its ACLs have hidden some results. Older versions never say so. */
   readonly isFiltered: boolean;
-  /** Consul's address, unless it belongs to this host. */
+  /** Consul's IP address, or undefined if that address belongs to this host. */
   readonly remoteIp: string | undefined;
 }
 
@@ -56,7 +65,7 @@ export class ConsulApi {
   readonly #place: { readonly url: string; readonly socketPath?: string };
   #secure: { readonly settings: string; readonly agent: Agent } | undefined;
 
-  /** Throws `config-invalid`. */
+  /** Throws `config-invalid` if `CONSUL_HTTP_ADDR` is malformed. */
   constructor(env: Environment) {
     const address = (this.#address = env["CONSUL_HTTP_ADDR"] || USUAL_ADDRESS);
     const scheme = /^(https?):\/\//.exec(address)?.[1];
@@ -77,12 +86,15 @@ export class ConsulApi {
     return this.documentIn(await this.ask(path), shape);
   }
 
-  /** Throws like `read`. */
+  /** Whether the token may read this service. Throws like `ask`. */
   async mayRead(service: string): Promise<boolean> {
     return (await this.ask(healthOfName(service))).status !== 403;
   }
 
-  /** A `question` is sent as the body of a POST request. Throws like `read`, but for no status. */
+  /**
+   * Sends a GET request, or a POST request if there is a `question` for its body. It returns a response of any status,
+   * and otherwise throws like `read`.
+   */
   async ask(path: string, question?: object): Promise<Reply> {
     const { url, socketPath } = this.#place;
     const agent = url.startsWith("https:") ? this.#agent() : undefined;
@@ -106,7 +118,7 @@ export class ConsulApi {
     }
   }
 
-  /** `statuses` are those with a document. Throws like `read`. */
+  /** Parses and validates a response's JSON. `statuses` lists the acceptable HTTP statuses. Throws like `read`. */
   documentIn<T>({ status, body }: Reply, shape: z.ZodType<T>, statuses: readonly number[] = [200]): T {
     const said = `status ${status}: ${body.trim().slice(0, REASON_CHARS_MAX)}`;
     if (status === 401 || status === 403)
@@ -127,7 +139,10 @@ export class ConsulApi {
     return new AppError("consul-unreachable", `cannot read Consul at ${this.#address}: ${why}`, { hint: HINT });
   }
 
-  /** Files are read for each request, since tools such as Vault's agent replace them. As in Consul's commands, the file wins. */
+  /**
+   * The token file is read for each request, because programs such as Vault's agent replace it. As in Consul's
+   * commands, it takes precedence over `CONSUL_HTTP_TOKEN`.
+   */
   #headers(): Record<string, string> {
     const { CONSUL_HTTP_TOKEN: given = "", CONSUL_HTTP_AUTH: auth } = this.#env;
     const token = this.#file("CONSUL_HTTP_TOKEN_FILE")?.trim() || given.trim();
@@ -137,7 +152,7 @@ export class ConsulApi {
     };
   }
 
-  /** Keeps its connection for as long as the certificates stay the same. */
+  /** Returns the HTTPS connection pool, which is reused until the certificate files change. */
   #agent(): Agent {
     const { CONSUL_CAPATH: dir, CONSUL_TLS_SERVER_NAME: servername, CONSUL_HTTP_SSL_VERIFY: verify = "" } = this.#env;
     const ca = this.#file("CONSUL_CACERT") ?? (dir ? textsBelow(dir) : undefined);
@@ -164,16 +179,16 @@ export class ConsulApi {
 }
 
 function remoteIpOf({ remoteAddress: ip, localAddress }: Socket): string | undefined {
-  return ip === undefined || ip === localAddress || isLoopback(ip) || interfaceAddresses().includes(ip)
-    ? undefined
-    : ip;
+  if (ip === undefined) return undefined;
+  const isLocal = ip === localAddress || isLoopback(ip) || interfaceAddresses().includes(ip);
+  return isLocal ? undefined : ip;
 }
 
 function textOf(path: string): string {
   return readTextFile(path, { code: "config-invalid", hint: FILE_HINT });
 }
 
-/** Like Consul, it also reads the directories inside. */
+/** Reads all files in a directory and, as Consul does, in its subdirectories. */
 function textsBelow(dir: string): string[] {
   try {
     const paths = readdirSync(dir, { recursive: true, encoding: "utf8" }).map((name) => join(dir, name));

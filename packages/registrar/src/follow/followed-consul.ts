@@ -1,4 +1,11 @@
-/** Follows the services of this host's real Consul agent, which keeps running their checks. */
+/**
+ * The registrar's source for `--from-consul`. It mirrors the services of this host's real Consul agent, which keeps
+ * running their health checks.
+ *
+ * A service can be missing from Consul's list although it still exists, for example during a reload, or if the token
+ * has lost a permission. To avoid deleting its row, each poll passes three filters. `SteadyView` hides the effects of
+ * reloads, a change must appear in two consecutive polls, and Consul must explicitly confirm that a service is gone.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, messageOf } from "@patina/base";
 import { z } from "zod";
@@ -17,13 +24,16 @@ import { blindSpotsOf, type FollowingWorker, type Sight } from "./blind-spots.js
 import { ANY_NAME, type ConsulApi, fitsPath, HEALTH_STATUSES, healthOfName, TOKEN_HINT } from "./consul-api.js";
 import { type Look, SteadyView } from "./reloading.js";
 
-/** The agent's lists have no blocking queries. */
+/** Consul's agent is polled, because its lists do not support blocking queries. */
 const LOOK_EVERY_MS = 500;
-/** While a change waits for further looks. */
+/** The shorter interval while a change is waiting to be confirmed. */
 const NEXT_LOOK_AFTER_MS = 150;
-/** A listing fails if an earlier row is not accounted for after so many looks. */
+/** A listing fails if an existing row's service is neither found nor confirmed as gone after this many polls. */
 const LOOKS_MAX = 200;
-/** A service in a crash loop may be back just when its absence is to be confirmed, but hardly so often without being listed. */
+/**
+ * How often a service may turn out to exist although the list lacks it. A crash loop can cause that by chance, but
+ * hardly this often in a row.
+ */
 const UNLISTED_TIMES_MAX = 5;
 
 const servicesShape = z.record(z.string(), listedService);
@@ -31,7 +41,7 @@ const checksShape = z.record(z.string(), listedCheck);
 const healthShape = z.object({ Checks: z.array(listedCheck).nullish() });
 const instancesShape = z.array(z.object({ Service: z.object({ ID: z.string() }) }));
 
-/** By id, the names of services that have a row. */
+/** The names of the services that have a row in Patina, by service id. */
 export type Names = ReadonlyMap<string, string>;
 
 export class FollowedConsul implements Source {
@@ -40,17 +50,18 @@ export class FollowedConsul implements Source {
   readonly #worker: FollowingWorker;
   readonly #view = new SteadyView();
   #sight: Sight = { isFiltered: false, remoteIp: undefined, node: undefined };
+  /** The confirmed services, which `list` returns. */
   #known: Entries = new Map();
-  /** Of the last look. They become known if the next look agrees. */
+  /** The services of the last poll. They are confirmed if the next poll agrees. */
   #seen: Entries | undefined;
   #isSettled = false;
   /** The rows at the last listing. */
   #rows: Names = new Map();
   /** The services whose absence Consul has confirmed, for as long as they have a row. */
   #absent = new Set<string>();
-  /** By id, how often Consul has had a service that its list has lacked since. */
+  /** For each service id, how often Consul has said that the service exists since it was last listed. */
   readonly #unlisted = new Map<string, number>();
-  /** Of the watch's last update. */
+  /** The error of the last poll by `watch`, if that poll failed. */
   #failure: Error | undefined;
   #last: Promise<unknown> = Promise.resolve();
 
@@ -60,12 +71,13 @@ export class FollowedConsul implements Source {
     this.#worker = worker;
   }
 
-  /** Throws unless Consul has confirmed the absence of each row that the listing lacks. */
+  /** Returns the services. Throws if one that has a row is missing, and Consul has not confirmed that it is gone. */
   async list(): Promise<Listing> {
     const stored = await this.#stored();
     try {
       const entries = await this.#inTurn(async () => {
-        if (this.#failure !== undefined) throw this.#failure; // A second wait for a Consul that hangs would prolong the vouching.
+        // Fail at once. Waiting again for a hanging Consul would keep the registrar's lease alive for longer.
+        if (this.#failure !== undefined) throw this.#failure;
         await this.#accountFor(stored);
         return this.#known;
       });
@@ -90,18 +102,21 @@ export class FollowedConsul implements Source {
       if (now !== before) onChanged();
       before = now;
       const pauseMs = this.#isSettled || this.#failure !== undefined ? LOOK_EVERY_MS : NEXT_LOOK_AFTER_MS;
-      await delay(pauseMs, 0, { signal }).catch(() => undefined); // It has been stopped.
+      await delay(pauseMs, 0, { signal }).catch(() => undefined); // An abort ends the pause.
     }
   }
 
-  /** One update at a time, so that an older one never overwrites a newer. */
+  /** Runs one update at a time, so that an older result never overwrites a newer one. */
   async #inTurn<T>(update: () => Promise<T>): Promise<T> {
     const result = this.#last.then(update);
     this.#last = result.catch(() => undefined); // Its caller gets the error.
     return result;
   }
 
-  /** Looks until the service of each row is known or gone. After the first listing, the watch has usually seen to that. */
+  /**
+   * Polls until the service of each row is either known or confirmed as gone. After the first listing, `watch` has
+   * usually done that already.
+   */
   async #accountFor(rows: Names): Promise<void> {
     this.#rows = rows;
     this.#absent = new Set([...this.#absent].filter((id) => rows.has(id)));
@@ -116,7 +131,10 @@ export class FollowedConsul implements Source {
     }
   }
 
-  /** Takes one look. Returns the same object while nothing changes. */
+  /**
+   * Polls Consul once, and returns the confirmed services. The result is the same object for as long as nothing
+   * changes.
+   */
   async #update(): Promise<Entries> {
     const look = await this.#look();
     for (const { ID } of look.services) this.#unlisted.delete(ID);
@@ -136,7 +154,7 @@ export class FollowedConsul implements Source {
     return this.#known;
   }
 
-  /** Only a service with a row needs Consul's confirmation. */
+  /** Whether a missing service is really gone. Consul is asked to confirm that only if the service has a row. */
   async #isGone(id: string): Promise<boolean> {
     const name = this.#known.get(id)?.service?.app ?? this.#rows.get(id);
     if (name === undefined || (await this.#isAbsent(id, name))) {
@@ -155,11 +173,12 @@ export class FollowedConsul implements Source {
     const listed = await api.ask("/v1/agent/services");
     const services = new Map(Object.entries(api.documentIn(listed, servicesShape)));
     const checks = Object.values(await api.read("/v1/agent/checks", checksShape));
-    // Without a right to the node, that list silently lacks the node's checks and maintenance. The health of any service has them.
+    // If the token may not read the node, that list silently omits the node's checks and maintenance mode. The health
+    // of any one service includes them, so fetch them from there.
     for (const id of services.keys()) {
       if (!fitsPath(id)) continue;
       const reply = await api.ask(`/v1/agent/health/service/id/${encodeURIComponent(id)}`);
-      if (reply.status === 404) continue; // It has just gone.
+      if (reply.status === 404) continue; // The service has just been deregistered.
       const all = api.documentIn(reply, healthShape, HEALTH_STATUSES).Checks ?? [];
       checks.push(...all.filter((it) => it.ServiceID === "" && !checks.some(({ CheckID }) => CheckID === it.CheckID)));
       break;
@@ -172,7 +191,10 @@ export class FollowedConsul implements Source {
     return { services: [...services.values()], checks };
   }
 
-  /** A token without rights gets status 200 and a shorter list. Only for a single id or name does Consul tell "absent" from "forbidden". */
+  /**
+   * Asks Consul about one service. Only such a request tells "absent" from "forbidden", because lists simply omit what
+   * the token may not read.
+   */
   async #isAbsent(id: string, name: string): Promise<boolean> {
     const isById = fitsPath(id);
     if (!isById && !fitsPath(name))
@@ -185,7 +207,7 @@ export class FollowedConsul implements Source {
     if (reply.status === 404 && (isById ? /unknown .*service/i : /^\[\]|not found/i).test(reply.body)) return true;
     if (!isById)
       return this.#api.documentIn(reply, instancesShape, HEALTH_STATUSES).every((it) => it.Service.ID !== id);
-    this.#api.documentIn(reply, listedService); // Throws for any other answer than the service.
+    this.#api.documentIn(reply, listedService); // This throws unless the response describes a service.
     return false;
   }
 }

@@ -1,45 +1,57 @@
 /**
- * A reload of Consul takes all services and checks away, and puts them back one by one, the checks of programs last. With hundreds, that
- * takes seconds, and no list says so. Meanwhile a failing service looks healthy. So a missing service or check keeps its last state until
- * its loss is certain. Each loss is judged by itself, and holds back no change of the services that are there.
+ * Hides the effects of `consul reload` from a registrar that mirrors a Consul agent. A reload removes all services and
+ * checks, and adds them back one by one, ending with the checks that clients registered. With hundreds of services this
+ * takes seconds, and nothing in Consul's responses announces it. Meanwhile a failing service can look healthy, because
+ * its check is missing.
+ *
+ * A missing service or check therefore keeps its last state until several polls have shown no sign of a reload. Each
+ * loss is judged separately, and does not delay changes to the services that are present. In this file, a "part" is a
+ * service or a check.
  */
 import type { ListedCheck, ListedService } from "./agent-state.js";
 
-/** A loss counts after so many further looks without a sign of a reload. */
+/** A loss is accepted after this many consecutive polls without a sign of a reload. */
 const CALM_LOOKS = 3;
-/** Deploys take fewer parts away between two looks. */
+/** Losing this many parts between two polls suggests a reload. A deploy removes fewer. */
 const LOST_AT_ONCE = 20;
-/** One reload may follow another at once. Crash loops can look the same, so they prolong a doubt only so often. */
+/**
+ * How often another mass loss may extend the wait. One reload can directly follow another, but crash loops can look the
+ * same, and must not extend it forever.
+ */
 const FURTHER_RELOADS_MAX = 2;
 
-/** Ids of services and checks, each after its kind. */
+/** A set of services and checks, each written as `service ID` or `check ID`. */
 type Parts = ReadonlySet<string>;
 
 const servicePart = (id: string): string => `service ${id}`;
 const checkPart = (id: string): string => `check ${id}`;
 
 export interface Look {
-  /** Also those of Connect. */
+  /** All services, including Connect's proxies and gateways. */
   readonly services: readonly ListedService[];
   readonly checks: readonly ListedCheck[];
 }
 
-/** How a look differs from the one before. */
+/** How one poll differs from the previous one. */
 interface Step {
   readonly missing: Parts;
+  /** The number of parts that have newly gone missing. */
   readonly lostCount: number;
   readonly hasGained: boolean;
   /**
-   * Many checks have gone or returned while their services stayed. A crash loop takes a service away with its checks, so this is a reload,
-   * also if reloads follow each other so closely that each look meets another one.
+   * True if many checks have disappeared or returned while their services stayed. A crash loop removes a service
+   * together with its checks, so this must be a reload. The sign works even if each poll falls into a different reload.
    */
   readonly isReload: boolean;
 }
 
 /**
- * Whether a reload explains what one look has shown. A reload first only takes parts away, and then only puts them back. So its sign is the
- * return of a part that went missing in the same wave, at a look that has lost nothing. Many crash loops lose something at every look, and
- * each of a few gives that sign only once.
+ * Tracks whether a reload could explain the parts that one poll found missing. The parts that go missing together are
+ * called a wave.
+ *
+ * A reload first only removes parts, and then only adds them back. Its sign is therefore that a part of the wave
+ * returns in a poll that has lost nothing. Crash loops cannot keep giving that sign: many of them lose something in
+ * every poll, and if there are only a few, each gives it just once.
  */
 class Doubt {
   #wave: Parts;
@@ -78,10 +90,10 @@ export class SteadyView {
   readonly #checks = new Map<string, ListedCheck>();
   #present: Parts = new Set();
   readonly #missing = new Map<string, Doubt>();
-  /** By id, new services whose checks a reload may have yet to load. */
+  /** New services, by id, that are held back because a reload may not have loaded their checks yet. */
   readonly #arriving = new Map<string, Doubt>();
 
-  /** Further looks may change the view, although Consul's lists stay the same. */
+  /** Whether further polls may change the view, even if Consul's lists stay the same. */
   get isInDoubt(): boolean {
     return this.#missing.size + this.#arriving.size > 0;
   }
@@ -91,7 +103,7 @@ export class SteadyView {
     return [...this.#services.keys()].filter((id) => this.#missing.get(servicePart(id))?.isOver === true);
   }
 
-  /** A service that has a row counts as missing if the next look lacks it. */
+  /** Announces a service that already has a row in Patina, so that it counts as missing if the next poll lacks it. */
   expect(id: string): void {
     if (!this.#services.has(id)) this.#services.set(id, undefined);
   }
@@ -125,7 +137,7 @@ export class SteadyView {
     this.#settle();
   }
 
-  /** Consul has confirmed that these lost services are gone. */
+  /** Removes lost services, after Consul has confirmed that they are gone. */
   forget(ids: readonly string[]): void {
     for (const id of ids) {
       this.#services.delete(id);
@@ -135,7 +147,7 @@ export class SteadyView {
     this.#settle();
   }
 
-  /** A lost service has turned out to be back, so its loss is judged anew, and that of its checks. */
+  /** Call this if a lost service turns out to exist. The wait then starts again, for the service and for its checks. */
   keep(id: string): void {
     this.#missing.delete(servicePart(id));
     for (const { CheckID, ServiceID } of this.#checks.values())
@@ -149,7 +161,8 @@ export class SteadyView {
 
   #settle(): void {
     for (const { CheckID, ServiceID } of this.#checks.values()) {
-      // A failing service that is removed must not pass for a moment, so its checks stay for as long as it does.
+      // Keep a check for as long as its missing service is kept. Otherwise a failing service would briefly look healthy
+      // while it is being removed.
       if (this.#missing.get(checkPart(CheckID))?.isOver !== true || this.#missing.has(servicePart(ServiceID))) continue;
       this.#checks.delete(CheckID);
       this.#missing.delete(checkPart(CheckID));

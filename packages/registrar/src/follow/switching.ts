@@ -1,4 +1,8 @@
-/** Following Consul and standing in for it share their rows. Neither has the other's services, so a switch would delete them all. */
+/**
+ * Guards the switch between the registrar's two Consul modes: `--from-consul`, which mirrors a real Consul agent, and
+ * `--consul`, which replaces it. Both modes write the same rows, but neither knows the other's services, so a switch
+ * deletes all of those rows. It is therefore allowed only while the worker's services get no traffic.
+ */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
@@ -6,7 +10,10 @@ import { Registrations } from "../consul/registrations.js";
 import { OwnRows } from "../own-rows.js";
 import { forgetState, StateFile, type StatePlace } from "../state-file.js";
 
-/** Throws `not-drained` for a switch on a worker whose services get traffic. After any other, the former source's state is forgotten. */
+/**
+ * Records the mode, where `follows` means `--from-consul`, and deletes the other mode's saved state. Throws
+ * `not-drained` if a switch would remove services that get traffic.
+ */
 export async function chooseConsulSource(client: PatinaClient, place: StatePlace, follows: boolean): Promise<void> {
   const marker = new StateFile<true>(place, "follows");
   const hasFollowed = marker.read() === true;
@@ -20,9 +27,10 @@ export async function chooseConsulSource(client: PatinaClient, place: StatePlace
         hint: `Run \`patina workers drain ${place.worker} --wait\` first, and let the services register again afterwards.`,
       });
   }
-  // The worker's own checks and maintenance are also left where no service is.
+  // Do this even if no service was registered, because the files can still hold the worker's own checks and maintenance
+  // mode.
   if (follows || hasFollowed) forgetState(place, ["registered", "additions"]);
-  // An existing marker is not written again, so a full disk prevents no restart.
+  // An existing marker is not rewritten, so the registrar can restart on a full disk.
   if (follows) marker.write(true);
   else if (hasFollowed) forgetState(place, ["follows"]);
 }

@@ -1,4 +1,8 @@
-/** Finds the fields of Consul's answers that Patina's answers lack. Values that Consul adds by itself do not count. */
+/**
+ * Finds the fields of a Consul service, check or node that are in use, but that Patina does not support. The registrar
+ * and `patina consul compare` report them, because clients that rely on them would break after a migration. Empty
+ * fields, and values that Consul adds by itself, are not reported.
+ */
 import { isRecord, LISTED_FIELDS } from "@patina/consul-protocol";
 
 type Listed = Readonly<Record<string, unknown>>;
@@ -24,7 +28,7 @@ export function uncarriedIn(part: keyof typeof LISTED_FIELDS, listed: Listed): U
   });
 }
 
-/** Go writes an unset structure with all of its empty fields. */
+/** An object with only empty fields counts as unset, because that is how Go serialises an unset struct. */
 function isUnset(value: unknown): boolean {
   return !value || (typeof value === "object" && Object.values(value).every(isUnset));
 }

@@ -1,4 +1,7 @@
-/** Lists and watches the labelled EndpointSlices and Services at Kubernetes' API server. It needs no other right. */
+/**
+ * A minimal client for the Kubernetes API server, used by `patina register --kubernetes`. It lists and watches the
+ * EndpointSlices and Services that have the label `patina/app`, so its service account needs no other permission.
+ */
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
@@ -11,12 +14,17 @@ import { type Origin, originOf } from "./origin.js";
 import { APP_LABEL } from "./slices.js";
 
 const ITEMS_PER_PAGE = 100;
-/** A longer page or event fails the request. A slice has at most 1,000 endpoints. */
+/**
+ * A larger page or event fails the request. The limit allows for EndpointSlices of the maximum size, which is 1,000
+ * endpoints.
+ */
 const LINE_BYTES_MAX = 64 << 20;
-/** The server ends a watch after this time, which shows that it still answers. */
+/**
+ * The server is asked to close each watch after this time, so that a quiet watch can be told from a dead connection.
+ */
 const WATCH_SECONDS = 20;
 const REQUEST_MS_MAX = 30_000;
-/** Of the server's own words in an error. */
+/** How much of the server's response an error message quotes. */
 const REASON_CHARS_MAX = 300;
 
 export interface Item {
@@ -24,21 +32,24 @@ export interface Item {
 }
 
 export interface Kind<T extends Item> {
-  /** In the plural, as Kubernetes spells it. */
+  /** The resource's name in the plural, such as `EndpointSlices`. */
   readonly name: string;
-  /** The path of its group and version. */
+  /** The path of its API group and version, such as `/api/v1`. */
   readonly group: string;
   readonly schema: z.ZodType<T>;
 }
 
-/** The service account lacks the right. */
+/** Thrown if the service account lacks permission for a request. */
 export class Forbidden extends Error {}
 
 export interface ApiPlace {
   readonly url: string;
-  /** Has the files `token` and `ca.crt`. They are read for each request, since Kubernetes replaces them. */
+  /**
+   * The directory with the service account's `token` and `ca.crt`. They are read for each request, because Kubernetes
+   * replaces them.
+   */
   readonly accountDir: string;
-  /** Default: all. */
+  /** The only namespace to read, or undefined for all namespaces. */
   readonly namespace: string | undefined;
 }
 
@@ -53,14 +64,14 @@ const eventSchema = z.discriminatedUnion("type", [
   z.object({ type: z.literal("ERROR"), object: z.object({ message: z.string().optional() }) }),
 ]);
 
-/** A bookmark has no item. */
+/** One event of a watch. A bookmark only advances the version, and has no item. */
 export interface Change<T> {
   readonly version: string;
   readonly item?: T;
   readonly isDeleted?: boolean;
 }
 
-/** All pages belong to one version. Throws if any of them is missing. */
+/** Yields all objects page by page. The pages form one consistent snapshot, and the call throws if any page fails. */
 export async function* listAll<T extends Item>(
   place: ApiPlace,
   kind: Kind<T>,
@@ -78,7 +89,10 @@ export async function* listAll<T extends Item>(
   } while (next !== "");
 }
 
-/** Ends after `WATCH_SECONDS`. After an error, only a new list can tell what was missed. */
+/**
+ * Yields the changes after `version`, for `WATCH_SECONDS`. After an error, the caller must list again, because it may
+ * have missed changes.
+ */
 export async function* watchAll<T extends Item>(
   place: ApiPlace,
   kind: Kind<T>,
@@ -88,7 +102,7 @@ export async function* watchAll<T extends Item>(
   const query = { watch: "true", allowWatchBookmarks: "true", timeoutSeconds: String(WATCH_SECONDS) };
   for await (const { text } of linesAt(place, kind, { ...query, resourceVersion: version }, stop)) {
     const event = eventSchema.parse(JSON.parse(text));
-    // A version that is too old arrives like this, with the status 200.
+    // If `version` is too old, the server responds with status 200, and sends such an event.
     if (event.type === "ERROR") throw new Error(`the watch has ended: ${event.object.message}`);
     if (event.type === "BOOKMARK") yield { version: event.object.metadata.resourceVersion };
     else {
@@ -116,7 +130,7 @@ async function* linesAt(
   const request = get(target, { ca, headers, signal: stop, agent: false });
   const late = setTimeout(() => request.destroy(new Error(`no answer within ${REQUEST_MS_MAX} ms`)), REQUEST_MS_MAX);
   try {
-    // Reading the answer throws later errors.
+    // The empty listener only prevents a crash. Later errors are thrown when the response is read.
     const [response] = (await once(
       request.on("error", () => undefined),
       "response",

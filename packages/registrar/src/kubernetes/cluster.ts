@@ -1,4 +1,8 @@
-/** Follows the pods of one Kubernetes cluster, and the weights of their Services. Without the right to read Services, only labels give weights. */
+/**
+ * The registrar's source for `--kubernetes`. It watches one cluster's EndpointSlices to find its pods, and its Services
+ * to read their weight annotations. If it has no permission to read Services, it still works, but takes weights only
+ * from labels.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import { monotonicMs } from "@patina/system";
@@ -9,11 +13,20 @@ import { type Origin, ORIGIN_KEY } from "./origin.js";
 import { APP_LABEL, listingOf, type Service, serviceSchema, type Slice, sliceSchema, WEIGHT_KEY } from "./slices.js";
 import type { Say } from "../say.js";
 
-/** An API server restarts in less. After this time without it, nothing vouches for the pods, and the agents keep them for a while. */
+/**
+ * How long the last known pods are trusted while the API server is unreachable, which is enough for it to restart.
+ * After that, the registrar stops renewing its lease, although agents keep the pods for a while longer.
+ */
 const BLIND_MS_MAX = 60_000;
-/** The first rows wait so long for the Services, so that a restart does not give a canary a whole share for a moment. */
+/**
+ * The first listing waits up to this long for the Services. Otherwise a restart would briefly give a canary a full
+ * share of the traffic.
+ */
 const WEIGHTS_WITHIN_MS = 5000;
-/** Earlier charts grant no right for Services, and each refusal is a line in the cluster's audit log. */
+/**
+ * A forbidden request is retried slowly. Earlier Helm charts grant no access to Services, and each attempt adds a line
+ * to the cluster's audit log.
+ */
 const FORBIDDEN_RETRY_MS = 60_000;
 
 export class Cluster implements Source {
@@ -35,12 +48,12 @@ export class Cluster implements Source {
     this.#services = new Followed(place, { name: "Services", group: "/api/v1", schema: serviceSchema });
   }
 
-  /** Of the last whole list. */
+  /** The identity of the cluster that returned the last complete list. */
   get origin(): Origin {
     return this.#slices.origin;
   }
 
-  /** Throws while nobody knows which pods run. */
+  /** Returns the pods. Throws if they have never been read, or if the API server has been unreachable for too long. */
   async list(): Promise<Listing> {
     await this.#firstTry;
     if (this.#hasListed) await this.#weighing;
@@ -57,7 +70,7 @@ export class Cluster implements Source {
 
   async #watchSlices(tell: () => void, stop: AbortSignal): Promise<void> {
     const onChanged = (): void => {
-      // Kubernetes answers a namespace that does not exist with an empty list.
+      // Mention an empty list, because Kubernetes also returns one for a misspelt namespace.
       if (!this.#hasListed && this.#slices.items?.size === 0)
         this.#say(`no Service in ${this.#place.namespace ?? "any namespace"} has the label ${APP_LABEL} yet`);
       if (!this.#hasListed) void delay(WEIGHTS_WITHIN_MS, undefined, { ref: false }).then(this.#endWeighing);
@@ -99,7 +112,7 @@ export class Cluster implements Source {
       id: pod.id.slice(inPrefix.length),
       meta: { ...pod.meta, [ORIGIN_KEY]: this.origin.signer },
     }));
-    // An installation that never had the right has lost nothing.
+    // Report stale weights, unless this installation never had permission to read Services.
     const isStale = isBlind(failure) && (known !== undefined || failure?.isForbidden === false);
     const stale = `weights in annotations stay as last known, since the Services cannot be read: ${failure?.reason}`;
     return { services: pods, problems: isStale ? [...problems, stale] : problems };

@@ -1,14 +1,21 @@
-/** Follows the labelled objects of one kind. Only a whole list replaces what is known, so that a partial one deletes nothing. */
+/**
+ * Keeps an in-memory copy of the Kubernetes objects of one kind, such as EndpointSlices, that have Patina's label. It
+ * lists them, applies the changes from a watch, and lists again after any error. The copy is replaced only by a
+ * complete list, so that a failure halfway through does not make pods disappear.
+ */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import { type ApiPlace, Forbidden, type Item, type Kind, listAll, watchAll } from "./api-server.js";
 import type { Origin } from "./origin.js";
 
-/** After a restore of etcd, a watch is silent without an error. */
+/**
+ * The objects are also listed periodically, because after a restore of etcd, a watch can stop delivering events without
+ * any error.
+ */
 const LIST_EVERY_MS = 300_000;
 const RETRY_AFTER_MS = 1000;
-/** More count as a failure of the API server. */
+/** A list with more objects is treated like a failure of the API server. */
 const ITEMS_MAX = 50_000;
 
 export interface Failure {
@@ -19,16 +26,19 @@ export interface Failure {
 
 export interface Follower {
   readonly onChanged: () => void;
-  /** Gets the failure before this one, if no whole list came between them. It may return a longer pause, in ms. */
+  /**
+   * `before` is the previous failure, unless a complete list has succeeded since. The callback may return a longer
+   * retry delay, in ms.
+   */
   readonly onFailed: (failure: Failure, before: Failure | undefined) => number | undefined;
 }
 
 export class Followed<T extends Item> {
-  /** By `NAMESPACE/NAME`. Undefined until the first whole list. */
+  /** The objects by `NAMESPACE/NAME`, or undefined until the first complete list. */
   items: ReadonlyMap<string, T> | undefined;
-  /** Of the last whole list. */
+  /** The identity of the cluster that returned the last complete list. */
   origin: Origin = { signer: "", trusted: [] };
-  /** Since the last whole list. */
+  /** Set from a failure until the next complete list. */
   failure: Failure | undefined;
   readonly #place: ApiPlace;
   readonly #kind: Kind<T>;
@@ -48,7 +58,7 @@ export class Followed<T extends Item> {
         const sinceMs = before?.sinceMs ?? monotonicMs();
         this.failure = { sinceMs, reason: messageOf(thrown), isForbidden: thrown instanceof Forbidden };
         const pauseMs = onFailed(this.failure, before) ?? RETRY_AFTER_MS;
-        await delay(pauseMs, undefined, { signal: stop }).catch(() => undefined); // It is stopped.
+        await delay(pauseMs, undefined, { signal: stop }).catch(() => undefined); // An abort ends the pause.
       }
     }
   }
@@ -63,7 +73,7 @@ export class Followed<T extends Item> {
     [this.items, this.origin, this.failure] = [items, origin, undefined];
     onChanged();
     for (const endMs = monotonicMs() + LIST_EVERY_MS; monotonicMs() < endMs;) {
-      // A server that ends each watch at once is not asked in a tight loop.
+      // This pause prevents a busy loop if the server closes each watch immediately.
       const pause = delay(RETRY_AFTER_MS);
       for await (const change of watchAll(this.#place, this.#kind, version, stop)) {
         ({ version } = change);

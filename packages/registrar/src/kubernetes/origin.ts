@@ -1,6 +1,8 @@
 /**
- * Tells Kubernetes clusters apart by the authority of their API server. Each pod's row records it, so that a registrar never deletes
- * the rows of another cluster with the same name. The id of a namespace would need a right outside the followed namespace.
+ * Identifies a Kubernetes cluster by the CA of its API server. Each pod's row records that CA. If two clusters are
+ * registered under the same name by mistake, the second registrar therefore exits, instead of deleting the first
+ * cluster's rows. A namespace's id could identify a cluster too, but reading it would need a permission outside the
+ * watched namespace.
  */
 import { createHash, X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
@@ -8,18 +10,18 @@ import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { NO_WORKER, rowPrefix, sourceOfCluster } from "@patina/endpoints";
 
-/** The key in a row's `meta`. */
+/** The key in a row's `meta` column that holds the CA's fingerprint. */
 export const ORIGIN_KEY = "cluster_ca";
 const FINGERPRINT_DIGITS = 16;
 
 export interface Origin {
-  /** The fingerprint of the authority that has signed the API server's certificate. */
+  /** The fingerprint of the CA that signed the API server's certificate. */
   readonly signer: string;
-  /** The fingerprints of all authorities in `ca.crt`. During a rotation, the file has the old and the new authority. */
+  /** The fingerprints of all CAs in `ca.crt`. During a rotation, the file has both the old and the new CA. */
   readonly trusted: readonly string[];
 }
 
-/** The registrar ends with this error, since only an operator can remove its cause. */
+/** The registrar exits on this error instead of retrying, because only an operator can fix its cause. */
 export class OriginError extends AppError {}
 
 export function originOf(socket: TLSSocket, authoritiesPem: string): Origin {
@@ -30,13 +32,16 @@ export function originOf(socket: TLSSocket, authoritiesPem: string): Origin {
   return { signer, trusted: [signer, ...certificates.map(fingerprintOf)] };
 }
 
-/** Hashes only the key, which a renewed certificate keeps. */
+/** Hashes only the public key, so that renewing the certificate does not change the fingerprint. */
 function fingerprintOf(certificate: string | Buffer): string {
   const key = new X509Certificate(certificate).publicKey.export({ type: "spki", format: "der" });
   return createHash("sha256").update(key).digest("hex").slice(0, FINGERPRINT_DIGITS);
 }
 
-/** Looks at all namespaces under the name, because the lease of a whole cluster vouches for all of them. */
+/**
+ * Throws if rows under this cluster name came from another cluster. It checks all namespaces, because a lease for the
+ * whole cluster covers all of them.
+ */
 export async function refuseForeignRows(
   client: PatinaClient,
   cluster: string,

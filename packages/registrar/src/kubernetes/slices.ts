@@ -1,16 +1,22 @@
-/** Reads EndpointSlices, and turns those of a cluster into one machine for each pod of each Service. */
+/**
+ * Converts Kubernetes EndpointSlices to the machines (app instances) that the registrar writes to Patina. Each pod of
+ * each labelled Service becomes one machine. The Service's labels give its app, port and weight, and the pod's
+ * readiness gives its state.
+ */
 import { appNameProblem } from "@patina/base";
 import { readWeight, WEIGHT_ADVICE, weightTags } from "@patina/consul-protocol";
 import { z } from "zod";
 import type { Found, Listing } from "../listing.js";
 
-/** Labels of a Service, which its slices inherit. */
+/** Operators put these labels on a Service, and Kubernetes copies them to its slices. */
 export const APP_LABEL = "patina/app";
 const PORT_LABEL = "patina/port";
-/** Also an annotation, which slices do not inherit. */
+/**
+ * The weight can be a label or an annotation. Slices do not inherit annotations, so those are read from the Service.
+ */
 export const WEIGHT_KEY = "patina/weight";
 const SERVICE_LABEL = "kubernetes.io/service-name";
-/** Of several ports, the first with one of these names counts, unless the label names another. */
+/** If a Service has several ports and no `patina/port` label, these port names are tried in order. */
 const USUAL_PORTS = ["http", "grpc"];
 
 const [text, flag] = [z.string().nullish(), z.boolean().nullish()];
@@ -42,7 +48,10 @@ export const sliceSchema = z.object({
 
 export type Slice = z.infer<typeof sliceSchema>;
 
-/** A pod can be in several slices: in one for each kind of address, and in two while it is moved or replaced under its name. */
+/**
+ * Lists each pod once, although it can be in several slices: one for each address family, and two while it moves
+ * between slices or is replaced under the same name.
+ */
 export function listingOf(slices: Iterable<Slice>, services?: ReadonlyMap<string, Service>): Listing {
   const pods = new Map<string, Found>();
   const problems = new Set<string>();
@@ -63,7 +72,7 @@ function serviceOf({ metadata: { namespace, name, labels } }: Slice): string {
   return `${namespace}/${labels?.[SERVICE_LABEL] ?? name}`;
 }
 
-/** The pods, or why they cannot be machines. */
+/** Returns the slice's pods, or a text that explains why they cannot be registered. */
 function podsIn(slice: Slice, tags: readonly string[]): Found[] | string {
   const [{ labels }, service] = [slice.metadata, serviceOf(slice)];
   const [app, endpoints] = [labels?.[APP_LABEL] ?? "", slice.endpoints ?? []];
@@ -78,7 +87,7 @@ function podsIn(slice: Slice, tags: readonly string[]): Found[] | string {
     return `pods of the Service ${service} are left out: set its label ${PORT_LABEL} to the name of one of their TCP ports`;
   return endpoints.flatMap(({ addresses: [host], conditions, targetRef, nodeName: node, zone }) => {
     if (host === undefined) return [];
-    // With `publishNotReadyAddresses`, a failing pod is `ready` too.
+    // Prefer `serving`, because with `publishNotReadyAddresses`, even a failing pod is `ready`.
     const isServing = (conditions?.serving ?? conditions?.ready ?? true) && conditions?.terminating !== true;
     const meta = { ...(node ? { node } : {}), ...(zone ? { zone } : {}) };
     const id = `${service}/${targetRef?.name ?? host}`;
@@ -102,7 +111,7 @@ interface Port {
   readonly port: number;
 }
 
-/** A machine's address names no protocol, and proxies connect to it by TCP. */
+/** Only TCP ports count, because a machine's address names no protocol, and proxies connect to it by TCP. */
 function tcpPortsOf({ ports }: Slice): Port[] {
   return (ports ?? []).flatMap(({ name, port, protocol }) =>
     typeof port === "number" && (protocol ?? "TCP") === "TCP" ? { name, port } : [],
@@ -115,7 +124,10 @@ function chosenOf(all: readonly Port[], wanted: string | undefined): Port | unde
   return USUAL_PORTS.flatMap((usual) => all.find(({ name }) => name === usual) ?? [])[0];
 }
 
-/** A serving pod, then one that is meant to, then IPv4. The result does not depend on the order of the slices. */
+/**
+ * Chooses between two entries for one pod. It prefers one that is serving, then one that is not terminating, and then
+ * IPv4. The result does not depend on the order of the slices.
+ */
 function better(a: Found, b: Found): Found {
   const rank = ({ state, isFailing, host, port }: Found): string =>
     `${state === "started" ? 0 : 1} ${isFailing === true ? 0 : 1} ${host.includes(":")} ${host} ${port}`;

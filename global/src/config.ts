@@ -35,7 +35,7 @@ export const globalConfigSchema = agentConfigSchema.omit({ schema: true }).exten
         .min(0)
         .max(86_400)
         .default(600)
-        .describe("Seconds for which a region that does not answer keeps its last known machines."),
+        .describe("How many seconds a router keeps the last known machines of an unreachable region."),
     })
     .prefault({})
     .describe("Which machines are endpoints."),

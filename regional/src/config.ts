@@ -15,12 +15,12 @@ export const regionalConfigSchema = agentConfigSchema.extend({
       lon: z.number().min(-180).max(180).describe("The longitude in degrees."),
     })
     .optional()
-    .describe("The region's place, for `near` and the web page's map."),
+    .describe("The region's geographic location, which is used for `near` and for the dashboard's map."),
   machine_owners: z
     .boolean()
     .default(false)
     .describe(
-      "Gives the rows of Patina's own table `machines` to their workers, so that no other agent can change them. Without it, the table also lacks `tags` and `meta`.",
+      "Makes each worker the owner of its rows in the built-in table `machines`, so that no other agent can change them. Without this setting, the table also lacks `tags` and `meta`.",
     ),
   global: z
     .strictObject({
@@ -28,7 +28,7 @@ export const regionalConfigSchema = agentConfigSchema.extend({
         .array(z.url({ protocol: /^https?$/ }))
         .default([])
         .describe(
-          "The URLs of global agents. The agent learns further ones from these. Without any, the region publishes nothing.",
+          "The URLs of routers. The agent discovers the other routers from these. If the list is empty, the region publishes nothing.",
         ),
       standalone: z
         .boolean()
@@ -48,7 +48,7 @@ export const regionalConfigSchema = agentConfigSchema.extend({
         .max(30 * 86_400)
         .default(86_400)
         .describe(
-          "Seconds for which followed apps of other regions keep their last known machines while no router answers.",
+          "How many seconds a worker keeps the last known machines in other regions, for the apps that it subscribes to, while no router is reachable.",
         ),
     })
     .prefault({})

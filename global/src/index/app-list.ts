@@ -48,6 +48,6 @@ function limitOf(c: Context): number {
   const limit = Number(c.req.query("limit") ?? APPS_PAGE_MAX);
   if (Number.isSafeInteger(limit) && limit >= 1 && limit <= APPS_PAGE_MAX) return limit;
   throw new AppError("bad-request", `limit=${c.req.query("limit")} is not a number from 1 to ${APPS_PAGE_MAX}`, {
-    hint: "Write ?limit=50; `next` of the answer is where the next page begins.",
+    hint: "Use a value such as ?limit=50. The response's `next` field says where the next page begins.",
   });
 }

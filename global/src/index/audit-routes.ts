@@ -130,5 +130,7 @@ function cursorIn(c: Context): { readonly app?: string | undefined; readonly row
   const after = c.req.query("after");
   const cursor = after === undefined ? {} : CURSOR.exec(after)?.groups;
   if (cursor !== undefined) return cursor;
-  throw new AppError("bad-request", "after is not the end of a page", { hint: "Pass `next` of the page before." });
+  throw new AppError("bad-request", "after is not a valid page token", {
+    hint: "Pass the `next` field of the previous page.",
+  });
 }

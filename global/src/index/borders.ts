@@ -80,7 +80,7 @@ export class Borders {
     if (this.#problems.size === 0) return undefined;
     const listed = [...this.#problems.values()].slice(0, LISTED_MAX).join("; ");
     const more = this.#problems.size > LISTED_MAX ? `; and ${this.#problems.size - LISTED_MAX} more` : "";
-    return `regions cannot publish, now or after the next start, because their authorities cannot be read: ${listed}${more}`;
+    return `regions cannot publish, now or after the next start, because their CA certificates cannot be read: ${listed}${more}`;
   }
 
   /** Sets the single listener, which is called after each reload because `regions` may have changed. */

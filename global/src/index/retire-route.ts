@@ -22,7 +22,7 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
     const isHeard = gradeOf(rib.regions.get(region), systemNow(), defaultRouterConfig).grade === "fresh";
     if (borders.regions.includes(region) || (borders.mayPublish(region) && isHeard)) {
       throw new AppError("bad-request", `region ${region} may still publish`, {
-        hint: "Stop its agents, and remove its authority from the global agents first: ops/guide/operate/regions.md#retiring-a-region.",
+        hint: "First stop its agents, and remove its CA from the routers: ops/guide/operate/regions.md#retiring-a-region.",
       });
     }
     const removeAll = async (): Promise<number> => {

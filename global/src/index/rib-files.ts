@@ -192,7 +192,7 @@ export class RibFiles {
       if (complaint !== this.#complaint)
         this.#log.error(
           { complaint },
-          "cannot read the file of switches. Correct it: an agent that starts with it has nothing switched off",
+          "cannot read the switches file. Correct it, or nothing will be switched off after the next start",
         );
       this.#complaint = complaint;
       return undefined;

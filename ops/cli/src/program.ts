@@ -17,8 +17,8 @@ const { version } = JSON.parse(readFileSync(new URL("../package.json", import.me
 };
 
 const STATUS_HELP = `
-Exit status: 0 done · 1 failed · 2 usage · 3 not there · 4 unreachable · 5 no fleet named · 6 conflict · 7 check found something wrong · 70 internal
-20–41 an object store or its key, a status each (ops/guide/reference/errors.md)`;
+Exit status: 0 success · 1 failure · 2 usage error · 3 not found · 4 unreachable · 5 no fleet specified · 6 conflict ·
+7 a check found a problem · 20–41 object store or key error · 70 internal error (see ops/guide/reference/errors.md)`;
 
 /** `word` is the first command-line argument. If it names a command, only that command is loaded. */
 export async function programFor(word: string | undefined, complain: (text: string) => void = note): Promise<Command> {

@@ -61,7 +61,7 @@ export function notJson(url: string, path: string): AppError {
 
 function unreachable(message: string, cause: unknown): AppError {
   const hint = UNTRUSTED.test(message)
-    ? "Name the cluster's authority: PATINA_IDENTITY is a directory of `patina tls client`, and PATINA_CA a ca.crt."
-    : "Is it running? `patina members` shows which agents are.";
+    ? "Provide the cluster's CA: set PATINA_IDENTITY to a directory from `patina tls client`, or PATINA_CA to a ca.crt."
+    : "Check that the agent is running. `patina members` shows which agents are up.";
   return new AppError("agent-unreachable", message, { cause, hint });
 }

@@ -34,7 +34,7 @@ export async function refuseForeignDatabase(
   if (isOwnFleet) return;
   throw new AppError(
     "data-dir-foreign",
-    `${path} belongs to another fleet: its authority is unknown to this ${cluster.name}`,
+    `${path} belongs to another fleet: the cluster ${cluster.name} does not know its CA`,
     {
       hint: `Move ${nodeDir} away, and start the agent again: it then gets this fleet's data. \`patina region restore --source URL --region ${cluster.name} --from latest\` copies another fleet's.`,
     },
@@ -70,7 +70,7 @@ export function keepFleetMark(
     try {
       markFleet(path, markOf(credentials));
     } catch (thrown) {
-      log.warn({ err: thrown }, "cannot record the fleet's authorities in the database");
+      log.warn({ err: thrown }, "cannot record the fleet's CAs in the database");
     }
   };
   mark(watch.credentials);

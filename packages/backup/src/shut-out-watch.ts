@@ -75,7 +75,7 @@ export class ShutOutWatch {
       return "this host is shut out: it was revoked, so members and restores refuse its writes. Stop its agent";
     const endedMs = (await authoritiesOf(objects, store.cluster.name, spare)).ended.get(issuer);
     if (endedMs === undefined) return undefined;
-    return `this host is shut out: its authority was replaced at ${new Date(endedMs).toISOString()}, so members and restores refuse its writes. Give it new files with \`patina fleet renew\`, or enrol it as a new host`;
+    return `this host is shut out: its CA was replaced at ${new Date(endedMs).toISOString()}, so members and restores refuse its writes. Give it new files with \`patina fleet renew\`, or enrol it as a new host`;
   }
 
   async #post(): Promise<void> {

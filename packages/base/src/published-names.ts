@@ -13,7 +13,7 @@ const CONTROL = /\p{Cc}/u;
 /** Why an app with this name cannot be published; undefined if it can. */
 export function appNameProblem(name: string): string | undefined {
   if (name === "") return "the name is empty";
-  if (name.length > APP_CHARS_MAX) return `the name has ${name.length} characters, at most ${APP_CHARS_MAX}`;
+  if (name.length > APP_CHARS_MAX) return `the name has ${name.length} characters, but the limit is ${APP_CHARS_MAX}`;
   if (name === "." || name === "..") return "the name cannot be a part of a URL";
   return CONTROL.test(name) ? "the name has control characters" : undefined;
 }

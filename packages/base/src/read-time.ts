@@ -72,8 +72,8 @@ function calendarTime(typed: string, text: string, { nowMs, zoneMsAt }: TimeCont
   const { ms, zoneMs } = clock;
   const zoneAt = zoneMs === undefined ? zoneMsAt : (): number => zoneMs;
   if (zoneAt === undefined) {
-    throw new AppError("bad-request", `${typed} does not say its time zone`, {
-      hint: "Write it with one: `2026-11-22T20:13:45Z` for UTC, or `…+01:00`.",
+    throw new AppError("bad-request", `${typed} does not include a time zone`, {
+      hint: "Add a time zone, as in `2026-11-22T20:13:45Z` for UTC, or `…+01:00`.",
     });
   }
   // With daylight saving, the zone's offset depends on the result, so it is looked up twice. For the hour that repeats

@@ -24,8 +24,12 @@ export const STORED_BYTES_MAX = CHUNK_BYTES_MAX + 1024;
 export function checkLimits({ chunkBytes, concurrency }: CheckpointLimits): void {
   const isSound = Number.isInteger(chunkBytes) && chunkBytes >= 1 && chunkBytes <= CHUNK_BYTES_MAX && concurrency >= 1;
   if (!isSound || !Number.isInteger(concurrency)) {
-    throw new AppError("config-invalid", `a chunk of ${chunkBytes} bytes, ${concurrency} at once, is out of bounds`, {
-      hint: `Use 1 to ${CHUNK_BYTES_MAX} bytes and at least one at once.`,
-    });
+    throw new AppError(
+      "config-invalid",
+      `a chunk size of ${chunkBytes} bytes with a concurrency of ${concurrency} is out of bounds`,
+      {
+        hint: `Use a chunk size of 1 to ${CHUNK_BYTES_MAX} bytes, and a concurrency of at least 1.`,
+      },
+    );
   }
 }

@@ -75,7 +75,7 @@ export function webPageAt(url: string, status: number): PatinaError {
 export function errorIn({ status, headers }: Pick<Response, "status" | "headers">, text: string): PatinaError {
   const error = errorOf(status, text);
   if (status !== 401 || headers.get("patina-caught-up") !== "false") return error;
-  const hint = "Ask another agent, or again in a moment.";
+  const hint = "Ask another agent, or try again in a moment.";
   return new PatinaError("not-ready", `the agent has not caught up, and says: ${error.message}`, { status: 503, hint });
 }
 

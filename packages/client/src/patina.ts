@@ -111,7 +111,7 @@ export function connect<Tables extends Schema>(
   { token, ca, fetch, ...options }: ConnectOptions = {},
 ): Client<Tables> {
   if (ca !== undefined && fetch !== undefined) {
-    const hint = "Let your fetch trust the authority, and leave ca out.";
+    const hint = "Configure your fetch to trust the CA, and omit the ca option.";
     throw new PatinaError("bad-request", "ca has no effect on a fetch of your own", { status: 400, hint });
   }
   // `fetch` would reject such a token with an error that reveals it, and that looks like a network failure.

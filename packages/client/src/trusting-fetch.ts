@@ -29,7 +29,7 @@ export function fetchTrusting(ca: string | Uint8Array): Fetch {
     throw refused("ca has no certificate", "Pass the content of the cluster's ca.crt, not its path.");
   // Not an import, which a bundler for browsers would try to follow.
   const https = (globalThis as Partial<typeof globalThis>).process?.getBuiltinModule("node:https");
-  if (https === undefined) throw refused("ca works only in Node", "Add the authority to the browser's certificates.");
+  if (https === undefined) throw refused("ca works only in Node", "Add the CA to the browser's trusted certificates.");
   const agent = new https.Agent({
     ca: pem,
     keepAlive: true,

@@ -55,11 +55,11 @@ function scopeEntries(part: "parameters" | "header"): Entries {
 const refused = (note: string): Entry => ({ ...unsupported(note), reaction: "refused" });
 const unanswered = (note: string): Entry => ({ ...unsupported(note), reaction: "unanswered" });
 
-const LOCAL_READ = harmless("every lookup reads the agent's own copy");
+const LOCAL_READ = harmless("every lookup reads the agent's own replica");
 const OTHER_ROUTES = harmless("Consul's lookups ignore it too");
 const NO_MESH = unanswered("Patina has no service mesh");
 const NO_NODES = unanswered("Patina's DNS has no node names");
-const TOKEN = carried("a Patina token with the right `discover`");
+const TOKEN = carried("a Patina token with the `discover` permission");
 
 export const BOUNDARY = {
   serviceDefinition: entriesOf(SERVICE_FIELDS),

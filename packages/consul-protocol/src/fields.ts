@@ -34,7 +34,7 @@ const FOLLOWED: Handling = { kind: "followed" };
 const OF_HTTP: Handling = { kind: "of-kind", check: "http" };
 const NO_MESH: Handling = { kind: "reported", why: "Patina has no service mesh" };
 const NO_TOKEN: Handling = { kind: "reported", why: "the registrar writes with its own credential" };
-const ONE_SPACE: Handling = { kind: "reported", why: "a region has one space of names", usual: /^"default"$/ };
+const ONE_SPACE: Handling = { kind: "reported", why: "a region has a single namespace", usual: /^"default"$/ };
 const NO_PROGRAMS: Handling = { kind: "refused", why: "Patina runs no programs as checks" };
 const NO_SUCH_CHECK: Handling = { kind: "refused", why: "Patina has no such check" };
 
@@ -50,7 +50,7 @@ export const SERVICE_FIELDS: Fields = {
   weight: FOLLOWED,
   weights: FOLLOWED,
   taggedaddresses: { kind: "reported", why: "a machine has one address" },
-  ports: { kind: "reported", why: "a machine has only the default one, so define a service for each" },
+  ports: { kind: "reported", why: "a machine has only the default port, so define a service for each port" },
   socketpath: { kind: "reported", why: "a machine has an address and a port" },
   enabletagoverride: { kind: "reported", why: "only the registrar sets the tags" },
   locality: { kind: "reported", why: "a machine is in its worker's region" },
@@ -90,7 +90,7 @@ export const CHECK_FIELDS: Fields = {
   outputmaxsize: FOLLOWED,
   deregistercriticalserviceafter: {
     kind: "reported",
-    why: "a service stays for as long as its file or container",
+    why: "a service stays registered for as long as its file or container exists",
     only: ["consul-file", "patina"],
   },
   args: NO_PROGRAMS,

@@ -14,8 +14,8 @@ const JSON_TYPE = "application/json";
 const NOT_MODIFIED = "304";
 
 const ABOUT =
-  "Where apps run, across regions. Answers may gain fields. The schema of an NDJSON answer describes each of its lines. " +
-  "After a lost answer, send a request again only if its operation has `x-patina-repeatable`.";
+  "Patina's API for multi-region service discovery. Responses may gain fields. The schema of an NDJSON response describes each of its lines. " +
+  "If a response is lost, retry the request only if its operation has `x-patina-repeatable`.";
 
 export function openApiDocument(routes: readonly Route[], tier: Tier): Json {
   const schemas: Json = {};
@@ -31,8 +31,11 @@ export function openApiDocument(routes: readonly Route[], tier: Tier): Json {
     components: {
       schemas,
       securitySchemes: {
-        token: { type: "http", scheme: "bearer", description: "A token of `patina token create`." },
-        certificate: { type: "mutualTLS", description: "A certificate of `patina tls client`, or a member's." },
+        token: { type: "http", scheme: "bearer", description: "A token from `patina token create`." },
+        certificate: {
+          type: "mutualTLS",
+          description: "A certificate from `patina tls client`, or a member's certificate.",
+        },
       },
     },
   };
@@ -83,7 +86,7 @@ function responsesOf({ answer, lines, gives, status, answers = {} }: Route, name
     other === NOT_MODIFIED ? { description } : { description, content: { ...content, ...failed } },
   ]);
   return {
-    [status ?? 200]: { description: "The answer.", ...(Object.keys(content).length > 0 && { content }) },
+    [status ?? 200]: { description: "The successful response.", ...(Object.keys(content).length > 0 && { content }) },
     ...Object.fromEntries(others),
     default: { description: "A problem document (RFC 9457).", content: failed },
   };

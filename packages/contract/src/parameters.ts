@@ -23,4 +23,4 @@ export const oneOf = (about: string, ...values: readonly string[]): Parameter =>
 });
 
 /** The cursor parameter of paginated lists. */
-export const AFTER = text("`next` of the page before.");
+export const AFTER = text("The value of `next` from the previous page.");

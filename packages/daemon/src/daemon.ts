@@ -272,7 +272,7 @@ export class Daemon {
         // A Unix socket is a file, which a failed disk cannot create. The agent runs without the socket, and restarts
         // once the disk works again.
         if (this.store.disk.trouble !== "doubtful") throw err;
-        this.log.warn({ err }, "cannot open api.local while the disk takes no writes");
+        this.log.warn({ err }, "cannot open api.local while the disk is not writable");
       });
     }
     if (this.#parts.notifies) this.onStop(notifySystemd(() => this.agent.readiness(), this.log));

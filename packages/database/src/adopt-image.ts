@@ -150,7 +150,8 @@ function checkFacts(image: Database, expected: { cluster: string; digest: string
   } catch (cause) {
     throw damaged(`the image cannot be read: ${messageOf(cause)}`);
   }
-  if (facts.cluster !== expected.cluster) throw damaged(`it is of cluster ${facts.cluster}, not ${expected.cluster}`);
+  if (facts.cluster !== expected.cluster)
+    throw damaged(`it belongs to cluster ${facts.cluster}, not ${expected.cluster}`);
   if (facts.digest !== expected.digest) throw damaged(`its digest is ${facts.digest}, not ${expected.digest}`);
 }
 

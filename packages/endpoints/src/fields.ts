@@ -35,7 +35,7 @@ export const ENDPOINT_FIELDS = {
   health: {
     kind: "health",
     isRequired: true,
-    about: "`critical`: the machine's worker, registrar or region is silent.",
+    about: "`critical` means that the machine's worker, registrar or region is unreachable.",
     columns: ["state"],
   },
   tags: {
@@ -49,7 +49,7 @@ export const ENDPOINT_FIELDS = {
   },
   weight: {
     kind: "number",
-    about: "Counts within its region. Absent if it is 1.",
+    about: "The machine's weight relative to the other machines in its region. Absent if it is 1.",
     columns: ["weight", "tags"],
     read: (row) => {
       const weight = weightOf(row);
@@ -59,7 +59,7 @@ export const ENDPOINT_FIELDS = {
   share: {
     kind: "number",
     about:
-      "Its part of the traffic, from 0 to 1. Only while weights differ or several regions share the traffic, and not with `nearest`.",
+      "The machine's share of the traffic, from 0 to 1. Present only while weights differ or several regions share the traffic, and never with `nearest`.",
   },
 } as const satisfies Record<string, Field>;
 

@@ -10,14 +10,14 @@ export const uiSections = {
       enabled: z
         .boolean()
         .default(false)
-        .describe("Serves the page at `/ui/`. A worker does so only in a standalone fleet."),
+        .describe("Serves the dashboard at `/ui/`. A worker does so only in a standalone fleet."),
     })
     .prefault({})
-    .describe("The web page."),
+    .describe("The web dashboard."),
 };
 
 export function assertDashboardEnabled(isEnabled: boolean): void {
-  if (!isEnabled) throw notConfigured("the web page", "ui.enabled");
+  if (!isEnabled) throw notConfigured("the dashboard", "ui.enabled");
 }
 
 /** A worker knows the whole fleet only if its region is the only one. Otherwise this throws, and names a router. */

@@ -32,7 +32,7 @@ export function csvValue(column: ImportColumn, { text, isQuoted }: Omit<CsvField
   if (kind === "blob") {
     const digits = field.replace(/^[\\0]x/, "");
     if (digits.length % 2 === 0 && /^[\da-f]*$/i.test(digits)) return [...Buffer.from(digits, "hex")];
-    throw refuse(column, text, "hexadecimal digits, two a byte", "Correct the field, or leave it empty.");
+    throw refuse(column, text, "hexadecimal digits, two per byte", "Correct the field, or leave it empty.");
   }
   if (kind !== "integer" && kind !== "real" && kind !== "decimal") return valueToJson(columnValue(column, text));
   if (MISSING.test(field)) throw refuse(column, text, "a number", `If it stands for no value, add --null '${field}'.`);

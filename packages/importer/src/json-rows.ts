@@ -148,7 +148,7 @@ function parseObject(bytes: Uint8Array, start: TextPosition): Fields | undefined
     throw refuse(
       placeOf(text, text.search(/\S/)),
       "it is not a JSON object",
-      "Write one object a line, or name another --format.",
+      "Write one object per line, or name another --format.",
     );
   }
   // JSON.parse reports no line or column, and silently keeps only the last value of a duplicate name.

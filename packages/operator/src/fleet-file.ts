@@ -72,7 +72,7 @@ export function readFleet(path: string = join(DEFAULT_DIR, "fleet.json")): Fleet
 
 export function noFleetAt(file = resolve(DEFAULT_DIR, "fleet.json")): AppError {
   return new AppError("fleet-unknown", `there is no fleet at ${file}`, {
-    hint: "Name one of its agents: PATINA_ADDR=URL, or `patina context NAME URL`. If none runs, name its directory: --fleet patina-fleet. `npm start` runs a local fleet.",
+    hint: "Specify one of the fleet's agents with PATINA_ADDR=URL or `patina context NAME URL`. If no agent is running, pass the fleet directory: --fleet patina-fleet. `npm start` runs a local fleet.",
   });
 }
 
@@ -139,8 +139,8 @@ export function outOfReach({ name, cluster, through }: Entrance, what: string, m
       hint: `Run the command on a host of ${what}, or name an agent with --addr and use a credential.`,
     });
   }
-  const hint = `It reaches only ${name} of ${cluster}, through ${through}. Give --addr a tunnel or a port that leads to ${what}. ${more}`;
-  return new AppError("region-unreachable", `this host cannot reach ${what}, which may well run`, {
+  const hint = `This host reaches only ${name} of ${cluster}, through ${through}. Point --addr at a tunnel or a port that leads to ${what}. ${more}`;
+  return new AppError("region-unreachable", `this host cannot reach ${what}, which may still be running`, {
     hint: hint.trim(),
   });
 }

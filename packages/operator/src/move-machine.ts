@@ -142,7 +142,7 @@ async function takeSteps(
     if (effect !== undefined) move.say(effect);
   }
   throw new AppError("version-mismatch", `${move.id} keeps changing, so it was not moved`, {
-    hint: "Does another program move it? Then try again.",
+    hint: "Another client may be moving the same machine. Try again when it has finished.",
   });
 }
 
@@ -192,15 +192,15 @@ function cancelledBy(first: readonly Found[], { name }: Region): MovedMachine["c
 }
 
 async function warningsOf({ name, client, drained }: Region, worker: string): Promise<string[]> {
-  const unlisted = "so no list has the machine";
+  const unlisted = "so the machine is in no endpoint list";
   const ofRegion =
     drained === true
-      ? [`region ${name} is drained, ${unlisted}. \`patina region resume --region ${name}\` ends that`]
+      ? [`region ${name} is drained, ${unlisted}. \`patina region resume --region ${name}\` ends the drain`]
       : [];
   try {
     const { out } = await client.call(API.getWorker, { path: { name: worker } });
     if (typeof out !== "string" || out === "region-drained") return ofRegion;
-    const remedy = `If it is drained or removed, \`patina workers resume ${worker}\` ends that`;
+    const remedy = `If it is drained or removed, \`patina workers resume ${worker}\` restores its traffic`;
     return [...ofRegion, `worker ${worker} gets no traffic (${out}), ${unlisted}. ${remedy}`];
   } catch (thrown) {
     if (!(thrown instanceof AppError)) throw thrown;
@@ -227,7 +227,7 @@ async function openRegions({ fleet, say }: Pick<MoveMachine, "fleet" | "say">): 
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;
       if (isUntrusted(thrown))
-        say(`region ${name} has a certificate of an unknown authority: check PATINA_IDENTITY or PATINA_CA`);
+        say(`region ${name} has a certificate from an unknown CA: check PATINA_IDENTITY or PATINA_CA`);
       say(`region ${name} does not answer, and is left out. When it is back, run \`patina move --settle\``);
       return [];
     }
@@ -269,13 +269,17 @@ function refuseRegistered(found: readonly Found[], { id, to }: MoveMachine): voi
   const registrar = REGISTERED.exec(id)?.[1];
   const withRow = found.filter(({ row }) => row !== null);
   if (id.startsWith("k8s/") && withRow.some(({ worker }) => (worker ?? NO_WORKER) === NO_WORKER)) {
-    throw new AppError("bad-request", `${id} is a pod that \`patina register --kubernetes\` keeps, so it cannot move`, {
-      hint: "Move the pod in Kubernetes. Its row follows.",
-    });
+    throw new AppError(
+      "bad-request",
+      `${id} is a pod that \`patina register --kubernetes\` manages, so it cannot move`,
+      {
+        hint: "Move the pod in Kubernetes. Its row follows.",
+      },
+    );
   }
   if (registrar === undefined || registrar === to || withRow.length === 0) return;
   if (withRow.some(({ worker }) => worker !== registrar)) return; // An earlier release has moved it.
-  throw new AppError("bad-request", `${id} is kept by \`patina register\` on ${registrar}, so it cannot move`, {
+  throw new AppError("bad-request", `${id} is managed by \`patina register\` on ${registrar}, so it cannot move`, {
     hint: `Start the service on ${to}, where it gets a row of its own, and then stop it on ${registrar}.`,
   });
 }
@@ -305,7 +309,9 @@ function refusalOf(
   switch (plan.kind) {
     case "absent": {
       const hasEnded = found.some(({ note }) => note !== null);
-      const ended = hasEnded ? { hint: "It has ended since its last move. This worker may create it again." } : {};
+      const ended = hasEnded
+        ? { hint: "The machine was deleted after its last move. The destination worker can create it again." }
+        : {};
       const details = isWhole ? ended : { hint: "Try again when all regions answer." };
       return new AppError("row-absent", `no region that answered has a machine ${id}`, details);
     }

@@ -193,7 +193,7 @@ async function settleOne(
     const step: MoveStep = owner === undefined ? { ...plan.step, kind: "stay" } : plan.step;
     if (await perform(step, key, regions, found)) taken.push(step);
   }
-  return { problem: "it keeps changing", remedy: `Does another program move it? ${SETTLE}` };
+  return { problem: "it keeps changing", remedy: `Another client may be moving it. ${SETTLE}` };
 }
 
 /**

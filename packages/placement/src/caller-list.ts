@@ -308,7 +308,7 @@ function lacksOf(
       region,
       reason: `its machines ${workers === undefined ? "" : `on ${workers.join(", ")} `}are older than max_age`,
     })),
-    ...cut.map(({ region }) => ({ region, reason: "it has more passing machines than it can tell" })),
+    ...cut.map(({ region }) => ({ region, reason: "it has more healthy machines than fit into a response" })),
   ];
 }
 

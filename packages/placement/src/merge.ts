@@ -116,7 +116,7 @@ export interface Correction {
   readonly generation: number;
 }
 
-const SHORTENED = "its rows are too large to be told whole";
+const SHORTENED = "its rows are too large to be sent in full";
 const BEHIND = "its agents are still catching up";
 
 /** One region's contribution to a placement. It can be both listed and missing, or neither. */

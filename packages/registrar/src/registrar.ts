@@ -98,7 +98,7 @@ export class Registrar {
     let failed: string | undefined;
     const renewing = lease.run(stop, (failure) => {
       if (failure !== undefined && failure !== failed)
-        say(`cannot vouch for the rows ${rows.pattern}: ${failure}`, "warning");
+        say(`cannot renew the lease for the rows ${rows.pattern}: ${failure}`, "warning");
       if (failure !== undefined) this.wake(); // The agent may come back with different rows, as after a restore.
       failed = failure;
     });
@@ -112,7 +112,7 @@ export class Registrar {
       } catch (thrown) {
         lease.vouch(undefined);
         if (isFatal?.(thrown) === true) throw thrown;
-        const problem = `the rows stay as they are, and nothing vouches for them: ${messageOf(thrown)}`;
+        const problem = `the rows stay as they are, and their lease is not being renewed: ${messageOf(thrown)}`;
         [problems, pauseMs] = [new Set([problem]), RETRY_AFTER_MS];
       }
       for (const problem of problems) if (!said.has(problem)) say(problem, "warning");

@@ -55,7 +55,7 @@ export function writeInPlaceOf(replaced: string, path: string, text: string, isS
     // This user may not set the owner (EPERM), or the owner is not mapped in this user namespace (EINVAL).
     if (!["EPERM", "EINVAL"].includes(String((thrown as NodeJS.ErrnoException).code))) throw thrown;
     writeDurably(target, text, mode);
-    const warning = `${targetOf(replaced)} was of user ${uid} and group ${gid}, and now is yours: give it back, or its agent cannot read it`;
+    const warning = `${targetOf(replaced)} belonged to user ${uid} and group ${gid}, but now belongs to you: change its owner back, or the agent cannot read it`;
     process.stderr.write(`${printable(warning)}\n`);
   }
 }

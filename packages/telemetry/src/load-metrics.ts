@@ -14,7 +14,7 @@ export type OnAnswered = (route: string, status: number, seconds: number) => voi
 export function watchRequests(registry: Registry): OnAnswered {
   const requests = new Histogram({
     name: "patina_http_request_seconds",
-    help: "Time until an answer begins, by route and status, such as 2xx. For a router's placements see patina_region_ask_seconds.",
+    help: "Time until the response starts, by route and status, such as 2xx. For a router's placements, see patina_region_ask_seconds.",
     labelNames: ["route", "status"],
     buckets: LATENCY_BUCKETS,
     registers: [registry],

@@ -20,10 +20,10 @@ const RENEWED = {
   moved:
     "this database last ran at another address or in another directory: new versions use a new id, in case it is a copy",
   unconfirmed:
-    "a member, or the store of a region's only host, has not confirmed that this database is the latest of its node: new versions use a new id",
+    "a member, or the object store for a region with one host, has not confirmed that this is the node's latest database: new versions use a new id",
   forked:
     "another copy of this database has used the same version numbers: new versions use a new id, and the members merge their rows",
-  evicted: "the other members had evicted this agent: it enlists again under a new id, and keeps its rows",
+  evicted: "the other members had evicted this agent: it rejoins under a new id, and keeps its rows",
 } as const;
 
 /** The message of each event. */
@@ -120,6 +120,10 @@ function logContest(log: Logger, event: Extract<AgentEvent, { kind: "fenced" | "
 
 function logFreshness(log: Logger, { freshness, before }: Extract<AgentEvent, { kind: "freshness" }>): void {
   const [isStale, wasStale] = [freshness.staleSinceMs !== undefined, before.staleSinceMs !== undefined];
-  if (isStale && !wasStale) log.info({ late: freshness.late.size }, "this copy may lack changes, so its answers age");
-  if (wasStale && !isStale) log.info("this copy is current again");
+  if (isStale && !wasStale)
+    log.info(
+      { late: freshness.late.size },
+      "this replica may be missing changes, so its responses report a growing age",
+    );
+  if (wasStale && !isStale) log.info("this replica is current again");
 }

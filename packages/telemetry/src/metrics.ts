@@ -287,8 +287,10 @@ export class AgentMetrics {
       });
     };
     read("patina_peers_reachable", "Members with an open stream.", () => agent.reachable().length);
-    read("patina_stale", "1 while this copy as a whole may lack changes, so that its answers age.", () =>
-      agent.freshness.staleSinceMs === undefined ? 0 : 1,
+    read(
+      "patina_stale",
+      "1 while this replica may be missing changes, so that its responses report a growing age.",
+      () => (agent.freshness.staleSinceMs === undefined ? 0 : 1),
     );
     read("patina_members_late", "Members whose latest writes may be missing here.", () => agent.freshness.late.size);
     read("patina_synced", "1 once caught up with a peer since the start.", () => (agent.hasSynced ? 1 : 0));
@@ -327,7 +329,7 @@ export class AgentMetrics {
     const registers = [this.registry];
     new Gauge({
       name: "patina_certificate_expires_timestamp_seconds",
-      help: "When this member's certificate (of=member) and its first authority (of=authority) expire.",
+      help: "When this member's certificate (of=member) and the first of its CAs (of=authority) expire.",
       labelNames: ["of"],
       registers,
       collect() {

@@ -37,7 +37,7 @@ export class RouterMetrics {
     this.#askSeconds = new Histogram({ ...askSeconds, buckets: LATENCY_BUCKETS, registers });
     const corrections = {
       name: "patina_corrections_total",
-      help: "Apps that the index listed, and that their region denied.",
+      help: "Apps that the index listed for a region that did not have them.",
     };
     this.#corrections = new Counter({ ...corrections, registers });
     const refusals = {
@@ -96,7 +96,7 @@ export interface ViewSources {
 
 /** Adds the metrics for an agent's subscriptions. Call the returned function whenever an app's state arrives. */
 export function watchView(registry: Registry, { followed, watchers }: ViewSources): () => void {
-  read(registry, "patina_followed_apps", "Apps and names that this agent follows in memory.", followed);
+  read(registry, "patina_followed_apps", "Apps and unknown names that this agent subscribes to and caches.", followed);
   read(registry, "patina_watchers", "Placement watches that are open.", watchers);
   const help = "States of apps that have arrived from regions or routers.";
   const updates = new Counter({ name: "patina_followed_updates_total", help, registers: [registry] });
@@ -121,7 +121,8 @@ export function watchMachines(registry: Registry, { machines, failingApps }: Mac
       for (const [health, count] of Object.entries(machines() ?? {})) this.set({ health }, count);
     },
   });
-  const help = "Apps with failing machines and no passing one in the region. 0 at the agents that do not count.";
+  const help =
+    "Apps with failing machines and no healthy machine in the region. One agent counts them, and the others report 0.";
   read(registry, "patina_failing_apps", help, failingApps);
 }
 

@@ -194,7 +194,7 @@ function placeIn(token: string, groups: number): Place {
   } catch {
     // Reported below.
   }
-  throw new AppError("bad-request", "after= is no token of an earlier page", {
-    hint: "Write ?after= with `next` of the last page.",
+  throw new AppError("bad-request", "after= is not a valid page token", {
+    hint: "Set ?after= to the `next` field of the previous page.",
   });
 }

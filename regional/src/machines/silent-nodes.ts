@@ -12,7 +12,7 @@ import type { SilentNodes } from "./host-agent.js";
 export function silentNodesIn(daemon: Pick<Daemon, "config" | "log" | "onStop">): SilentNodes {
   const path = join(daemon.config.node_dir, "silent.json");
   const file = new BackgroundFile(path, (err) => {
-    if (err !== undefined) daemon.log.warn({ err }, "cannot keep the silent members for the next start");
+    if (err !== undefined) daemon.log.warn({ err }, "cannot save the list of unreachable members for the next start");
   });
   daemon.onStop(async () => file.settled());
   return {

@@ -147,8 +147,8 @@ function assertAsRead(store: Store, { kind, table, id, note, read }: NotedStep, 
   if (kind !== "depart" || at.row === undefined) return;
   const isLeaving = at.note?.state === "leaving" && at.note.number === note.number;
   if (note.row !== undefined && (isLeaving || appOf(store, table, note.row) === at.app)) return;
-  throw new AppError("bad-request", `${id} stays in ${at.region}, since ${note.region} has no row that succeeds it`, {
-    hint: "Use `patina move MACHINE --to WORKER` of this agent's release.",
+  throw new AppError("bad-request", `${id} stays in ${at.region}, since ${note.region} has no row that replaces it`, {
+    hint: "Run `patina move MACHINE --to WORKER` with the same release as this agent.",
   });
 }
 

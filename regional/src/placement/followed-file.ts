@@ -264,7 +264,7 @@ export class FollowedFile {
       if (!this.#isFailing)
         this.#options.log.warn(
           { err, path: this.#path },
-          "cannot keep the followed apps for the next start: the file begins anew",
+          "cannot save the subscribed apps for the next start, so the file will be recreated",
         );
       this.#isFailing = true;
       this.#db?.close();

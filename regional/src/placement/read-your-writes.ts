@@ -67,12 +67,12 @@ export function parseToken(text: string): Token {
   const [, origin, version] = /^([0-9a-f]{48}):(\d{1,15})$/.exec(text) ?? [];
   if (origin !== undefined) return { origin, version: Number(version) };
   throw new AppError("bad-request", `wait=${text} is not a version`, {
-    hint: "Write ?wait=ACTOR_ID:VERSION with what /v1/transactions answered.",
+    hint: "Use ?wait=ACTOR_ID:VERSION with the values that /v1/transactions returned.",
   });
 }
 
 function notYet(origin: OriginId, version: number): AppError {
   return new AppError("not-ready", `version ${version} of ${origin} has not arrived here yet`, {
-    hint: "Ask again, or another agent of the region.",
+    hint: "Try again, or ask another agent of the region.",
   });
 }

@@ -135,8 +135,8 @@ function watchIsolation({ daemon, workers }: WorkerViewOptions, source: WorkerSo
   daemon.watchFinding("isolated-worker", () => {
     if (!isIsolated()) return undefined;
     return probe.reachesNone
-      ? `this worker reaches a router but no other host of ${name}, so it sends its callers to other regions`
-      : `this worker gets no gossip from ${name}, so it takes that region's endpoint lists from a router, and its callers stay in ${name}`;
+      ? `this worker reaches a router but no other host of ${name}, so it sends its clients to other regions`
+      : `this worker gets no gossip from ${name}, so it takes that region's endpoint lists from a router, and its clients stay in ${name}`;
   });
 }
 

@@ -140,7 +140,7 @@ export class Routers {
       hasWarned = true;
       agent.log.warn(
         { routers: this.inOrder("") },
-        "global.standalone no longer applies, because the fleet has routers. Install a new host file, or replace that key with global.apis. If the routers are gone for good, stop all workers and delete their routers.json",
+        "global.standalone no longer applies, because the fleet has routers. Install a new join bundle, or replace that key with global.apis. If the routers are gone for good, stop all workers and delete their routers.json",
       );
     };
     warn();

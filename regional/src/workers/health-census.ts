@@ -94,7 +94,7 @@ export function watchHealth(inputs: CensusInputs): HealthWatch {
       census?.plan();
       await inSlices(() => census?.step() === true, unaskedMs < HURRY_FOR_MS ? WHILE_ASKED : IN_EACH_SECOND);
     } catch (err) {
-      daemon.log.debug({ err }, "cannot count the machines, and begins again");
+      daemon.log.debug({ err }, "cannot count the machines, so the count will restart");
       census = undefined;
     }
   };

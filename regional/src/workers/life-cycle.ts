@@ -153,7 +153,7 @@ export class LifeCycle {
   async remove(worker: string): Promise<Removed> {
     const { store } = this.#daemon;
     if (this.#running(worker).length > 0) {
-      throw new AppError("bad-request", `the agent of worker ${worker} runs`, {
+      throw new AppError("bad-request", `the agent of worker ${worker} is still running`, {
         hint: `Run \`patina workers drain ${worker} --wait\`, and stop the host or its agent. Then remove it. For former hosts of this name, add --former.`,
       });
     }
@@ -171,7 +171,7 @@ export class LifeCycle {
     const { store } = this.#daemon;
     const running = this.#running(worker);
     if (running.length === 0) {
-      throw new AppError("bad-request", `no agent of worker ${worker} runs, so its present host is not known`, {
+      throw new AppError("bad-request", `no agent of worker ${worker} is running, so its current host is not known`, {
         hint: "Start it, or remove the whole worker.",
       });
     }

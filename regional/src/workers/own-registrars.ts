@@ -140,7 +140,7 @@ export class OwnRegistrars {
     if (isExpired && !isForced && this.#coversRows(source)) {
       throw new AppError(
         "lease-in-use",
-        `the lease ${source} has expired, and its machines would pass again without it`,
+        `the lease ${source} has expired, and releasing it would make its machines count as healthy again`,
         {
           hint: `Delete the rows whose ids begin with ${rowPrefix(worker, source)} first. If those machines still run, add --force, or force=true in the API.`,
         },

@@ -96,8 +96,8 @@ async function adopt({ daemon, workers }: WorkerRouteParts, worker: string): Pro
   const deadlineMs = monotonicMs() + ADOPTED_WITHIN_MS;
   while (daemon.store.orders.of(worker)[`adoption/${holder}`] !== undefined) {
     if (monotonicMs() > deadlineMs) {
-      throw new AppError("not-ready", `the host of worker ${worker} has the order to adopt, and has not obeyed yet`, {
-        hint: "The order counts for an hour, and that agent's log says what holds it up.",
+      throw new AppError("not-ready", `the host of worker ${worker} has not finished adopting the machines yet`, {
+        hint: "The request stays valid for an hour. That agent's log shows what is delaying it.",
       });
     }
     await delay(LOOK_EVERY_MS);

@@ -22,8 +22,8 @@ const LAST_WORDS_MAX = 8192;
 export function addAgent(program: Command): void {
   program
     .command("agent")
-    .description("run an agent: a regional one, or a global one if its cluster is `global`")
-    .requiredOption("--config <file>", "its configuration: infra/config/ has commented examples")
+    .description("run a worker's or a router's agent in the foreground")
+    .requiredOption("--config <file>", "the agent's configuration file; see infra/config/ for commented examples")
     .action(async ({ config }: { config: string }) => runAgent(config));
 }
 

@@ -28,15 +28,15 @@ const COLOURS: Readonly<Record<AppState, (text: string) => string>> = {
 };
 
 export function addAppList(apps: Command): void {
-  withCommon(apps.command("list").description("list every app with its health and its regions, the worst first"))
+  withCommon(apps.command("list").description("list apps with their health and regions, least healthy first"))
     .addOption(
       new Option(
         "--health <which>",
-        "only apps that are down, that are down or degraded (`unhealthy`), or that have just lost their last endpoint (`emptied`)",
+        "list only apps that are `down`, `unhealthy` (down or degraded), or `emptied` (recently lost their last endpoint)",
       ).choices(HEALTH_FILTERS),
     )
-    .option("--limit <count>", "apps to show", "50")
-    .option("--after <app>", "list the apps after this one", "")
+    .option("--limit <count>", "the maximum number of apps to show", "50")
+    .option("--after <app>", "continue the list after this app", "")
     .action(listApps);
 }
 

@@ -37,16 +37,19 @@ const INSTANCES_SHOWN = 8;
 const COUNTED_WITHIN_MS = 3000;
 
 export function addApps(program: Command): void {
-  const apps = program.command("apps").description("list and resolve apps, and explain why one gets no traffic");
+  const apps = program.command("apps").description("list and resolve apps, and find out why an app gets no traffic");
   addAppList(apps);
-  withCommon(apps.command("resolve").description("resolve where an app runs").argument("<app>"))
+  withCommon(apps.command("resolve").description("look up where an app is running").argument("<app>"))
     .option("--near <place>", "sort by distance from a region, or from latitude,longitude")
-    .option("--regions <list>", "ask only these regions, separated by commas")
-    .option("--max-age <seconds>", "accept cached answers up to this age, and nothing older")
-    .option("--wait <token>", "wait until the region has this write: ACTOR_ID:VERSION from `exec -o json`")
-    .option("--live", "accept only answers that regions give now")
+    .option("--regions <list>", "query only these regions (comma-separated)")
+    .option("--max-age <seconds>", "accept cached results only up to this age")
+    .option(
+      "--wait <token>",
+      "wait until the region has received this write, given as ACTOR_ID:VERSION from `exec -o json`",
+    )
+    .option("--live", "accept only live results from the regions, not cached ones")
     .addOption(
-      new Option("--at <time>", `where it ran then: ${TIME_HELP}`).conflicts([
+      new Option("--at <time>", `show where the app was running at ${TIME_HELP}`).conflicts([
         "near",
         "regions",
         "maxAge",
@@ -55,7 +58,7 @@ export function addApps(program: Command): void {
       ]),
     )
     .addOption(
-      new Option("--watch", "print its endpoints now, and after every change").conflicts([
+      new Option("--watch", "print the app's endpoints now, and again after every change").conflicts([
         "maxAge",
         "wait",
         "live",

@@ -19,8 +19,10 @@ export function addConfig(program: Command): void {
 
 function checking(command: Command): void {
   command
-    .description("check an agent's configuration, schema, certificates, store and peers without starting it")
-    .argument("<file>", "its configuration")
+    .description(
+      "check an agent's configuration, schema, certificates, checkpoint store and peers without starting the agent",
+    )
+    .argument("<file>", "the agent's configuration file")
     .addOption(outputOption())
     .action(check);
 }

@@ -13,11 +13,17 @@ import { inRegion, withRegion } from "./region-option.js";
 
 export function addCheckpointAdopt(checkpoint: Command): void {
   withRegion(checkpoint.command("adopt"), { orGlobal: true, formerPlace: 1 })
-    .description("let a fleet with a new authority write to the store of the fleet that it replaces")
-    .argument("<url>", "the store")
-    .option("--ca <file>", "the cluster's authority, such as patina-fleet/authorities/CLUSTER/ca.crt")
-    .addOption(new Option("--plaintext", "for a cluster without certificates").conflicts("ca"))
-    .addOption(new Option("--key-file <file>", "for a signed or encrypted store").env("PATINA_CHECKPOINT_KEY_FILE"))
+    .description("let a fleet with a new CA write to the checkpoint store of the fleet that it replaces")
+    .argument("<url>", "the URL of the checkpoint store")
+    .option("--ca <file>", "the cluster's CA certificate, such as patina-fleet/authorities/CLUSTER/ca.crt")
+    .addOption(
+      new Option("--plaintext", "adopt the store for a cluster that runs without certificates").conflicts("ca"),
+    )
+    .addOption(
+      new Option("--key-file <file>", "the key file, if the store is signed or encrypted").env(
+        "PATINA_CHECKPOINT_KEY_FILE",
+      ),
+    )
     .action(inRegion(adopt));
 }
 
@@ -29,12 +35,12 @@ async function adopt(
   const claimant = plaintext === true ? PLAINTEXT : { authorities: authoritiesIn(ca ?? ""), nodes: [] };
   if (claimant.authorities.length === 0) {
     throw new AppError("bad-request", ca === undefined ? "--ca is missing" : `--ca: there is no file ${ca}`, {
-      hint: `Name the certificate of the cluster's authority, such as patina-fleet/authorities/${cluster}/ca.crt.`,
+      hint: `Pass the cluster's CA certificate, such as patina-fleet/authorities/${cluster}/ca.crt.`,
     });
   }
   const objects = await openStore({ store: url, keyFile });
   await claimStore(objects, cluster, claimant, true);
   note(
-    `This fleet may now write the checkpoints of ${cluster} in ${objects.url}. No agent of the former fleet may still use them.`,
+    `This fleet may now write the checkpoints of ${cluster} in ${objects.url}. Make sure that no agent of the former fleet still uses them.`,
   );
 }

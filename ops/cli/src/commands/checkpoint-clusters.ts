@@ -26,8 +26,8 @@ export interface CheckpointNote {
 
 export function withClusterOptions(command: Command): Command {
   return withCommon(command)
-    .option("--region <region>", "of this region (default: all of them)")
-    .option("--global", "of the global tier");
+    .option("--region <region>", "select only this region (default: all regions)")
+    .option("--global", "select the global tier instead of the regions");
 }
 
 export function clustersOf(fleet: Fleet, { region, global }: ClusterFlags): string[] {

@@ -25,8 +25,8 @@ export function addCheckpointDoctor(checkpoint: Command): void {
   withCommon(checkpoint.command("doctor"))
     .description("test whether an object store can hold checkpoints")
     .argument("[url]", "s3://bucket/prefix?… or file:///directory (default: the fleet's store)")
-    .option("--region <region>", "test the store of this region")
-    .option("--global", "test the store of the global tier")
+    .option("--region <region>", "test this region's store")
+    .option("--global", "test the global tier's store")
     .action(async (url: string | undefined, flags: ClusterFlags) => examine(await storeToTest(url, flags), flags));
 }
 

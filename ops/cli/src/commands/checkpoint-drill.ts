@@ -57,8 +57,8 @@ export function addCheckpointDrill(checkpoint: Command): void {
   withClusterOptions(
     checkpoint
       .command("drill", { hidden: true })
-      .description("test a checkpoint: an agent restores it to a temporary directory and compares it")
-      .argument("[id]", "or a time", checkpointArgument, "latest"),
+      .description("have an agent restore a checkpoint to a temporary directory, and compare it with live rows")
+      .argument("[id]", "a checkpoint id, a time, or `latest`", checkpointArgument, "latest"),
   ).action(drill);
 }
 

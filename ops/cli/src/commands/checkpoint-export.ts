@@ -21,18 +21,22 @@ interface ExportFlags {
 export function addCheckpointExport(checkpoint: Command): void {
   checkpoint
     .command("export")
-    .description("write a region's earlier state as a plain SQLite file; needs no running agent")
-    .argument("<url>", "s3://bucket/prefix?… or file:///directory")
-    .argument("<file>", "the database to write")
-    .requiredOption("--region <region>", "the region")
+    .description("export a region's checkpoint as a plain SQLite file, without needing a running agent")
+    .argument("<url>", "the checkpoint store: s3://bucket/prefix?… or file:///directory")
+    .argument("<file>", "the SQLite file to write")
+    .requiredOption("--region <region>", "the region to export")
     .addOption(globalOption())
     .option(
       "--at <time>",
-      "a time (the newest checkpoint up to then), a checkpoint id, or `latest`",
+      "a checkpoint id, `latest`, or a time, which selects the newest checkpoint up to that time",
       checkpointArgument,
       "latest",
     )
-    .addOption(new Option("--key-file <file>", "of a signed or encrypted store").env("PATINA_CHECKPOINT_KEY_FILE"))
+    .addOption(
+      new Option("--key-file <file>", "the key file, if the store is signed or encrypted").env(
+        "PATINA_CHECKPOINT_KEY_FILE",
+      ),
+    )
     .option("--replace", "replace the file if it exists")
     .addOption(outputOption())
     .action(exportTo);

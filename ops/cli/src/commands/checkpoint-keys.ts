@@ -43,23 +43,23 @@ interface RotateFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
 export function addCheckpointKeys(checkpoint: Command): void {
   checkpoint
     .command("keygen")
-    .description("create the key file for a new store")
+    .description("create the key file for a new checkpoint store")
     .argument("<file>")
-    .option("--encrypt", "encrypt everything; without it, checkpoints are only signed")
+    .option("--encrypt", "create a key that encrypts checkpoints, instead of only signing them")
     .action(keygen);
   destructive(withCommon(checkpoint.command("rotate-key")), { onlyWith: "retire" })
-    .description("add a new key to a key file and to the store")
-    .argument("[url]", "the store (default: the fleet's)")
+    .description("add a new key to a checkpoint store and its key file, or retire the old keys")
+    .argument("[url]", "the URL of the checkpoint store (default: the fleet's store)")
     .option("--key-file <file>", "the store's key file, which receives the new key (default: the fleet's)")
-    .option("--retire", "delete the old keys, here and in the store, instead of adding a new one")
-    .option("--force", "with --retire: go on although agents lack the new key, or do not answer")
+    .option("--retire", "delete the old keys from the key file and the store, instead of adding a new key")
+    .option("--force", "with --retire: continue even if agents lack the new key or are unreachable")
     .action(rotate);
 }
 
 function keygen(file: string, { encrypt }: { encrypt?: boolean }): void {
   if (existsSync(file)) {
     throw new AppError("bad-request", `${file} exists, and replacing it would lose the checkpoints it decrypts`, {
-      hint: "Name another file, or `patina checkpoint rotate-key` to replace its key.",
+      hint: "Choose another file name, or run `patina checkpoint rotate-key` to replace the key in this file.",
     });
   }
   write(file, newKeyRing(encrypt === true ? "encrypted" : "signed", newBytes));
@@ -82,7 +82,7 @@ async function rotate(given: string | undefined, options: RotateFlags): Promise<
   if (owner !== undefined) await refuseUnusedStore(objects, ring, owner);
   if (!(await hasCheckpoints(objects)))
     note(
-      `${url} has no checkpoints. If ${keyFile} is the key of another store, stop: --retire would lock you out of that one.`,
+      `${url} has no checkpoints. If ${keyFile} is the key of another store, stop: --retire would lock you out of that store.`,
     );
   if (options.retire === true) {
     if (!isOpened) throw unfinished(url, keyFile);
@@ -92,20 +92,20 @@ async function rotate(given: string | undefined, options: RotateFlags): Promise<
     if (!(await confirmed(options, [`delete the keys ${old.join(", ") || "(none)"} from ${keyFile} and from ${url}`])))
       return;
     const event = new ReportedEvent(fleet ?? { regions: {}, global: [] }, GLOBAL_CLUSTER, "rotate-key", objects.url);
-    await event.begin("The current key opens the store. The same command deletes the rest of the old ones.");
+    await event.begin("The current key still opens the store. Run the command again to delete the remaining old keys.");
     await event.around(async () => {
       await rewrapStoreKey(objects, ring, newBytes); // A store written by an earlier release has only one key record.
       write(keyFile, { ...ring, keys: [must(ring.keys[0], "a current key")] });
       await retireOldKeys(objects, ring);
     });
-    note(`${url} opens with key ${ring.keys[0]?.id} alone.`);
+    note(`${url} now opens only with key ${ring.keys[0]?.id}.`);
     return;
   }
   const next = isFinished ? withNewKey(ring, newBytes) : ring;
   write(keyFile, next);
   await rewrapStoreKey(objects, next, newBytes);
   note(
-    `${url} opens with key ${next.keys[0]?.id}, too: give ${keyFile} to every agent, as \`patina fleet renew\` does, then rotate-key --retire.`,
+    `${url} now also opens with key ${next.keys[0]?.id}. Copy ${keyFile} to every agent, for example with \`patina fleet renew\`, and then run rotate-key --retire.`,
   );
 }
 
@@ -123,7 +123,7 @@ async function toRotate(url: string | undefined, options: RotateFlags): Promise<
   const [stores, first] = [new Set(located.map(({ store }) => store)), must(located[0], "the global tier's store")];
   if (url === undefined && stores.size > 1)
     throw new AppError("bad-request", `the fleet has several stores: ${[...stores].join(", ")}`, {
-      hint: "Name each in turn.",
+      hint: "Run the command once for each store, with its URL.",
     });
   const keyFile = options.keyFile ?? first.keyFile;
   if (keyFile === undefined) throw noKeyFile();
@@ -131,8 +131,8 @@ async function toRotate(url: string | undefined, options: RotateFlags): Promise<
 }
 
 function noKeyFile(): AppError {
-  return new AppError("bad-request", "--key-file is missing, and no fleet's directory has a key", {
-    hint: "Name the store's key file, or the directory with --fleet. `patina fleet move-store URL` gives a plain store's fleet a key.",
+  return new AppError("bad-request", "--key-file is missing, and no fleet directory with a key was found", {
+    hint: "Pass the store's key file, or the fleet directory with --fleet. If the store has no key yet, `patina fleet move-store URL` can move the fleet to a store with one.",
   });
 }
 
@@ -169,7 +169,8 @@ async function fleetToCheck(options: CommonOptions & { force?: boolean }): Promi
 }
 
 async function refuseNeededKey(url: string, { keys }: KeyRing, fleet: Fleet | undefined): Promise<void> {
-  if (fleet === undefined) return note("No agent was asked for its keys, since no fleet is named.");
+  if (fleet === undefined)
+    return note("No fleet was specified, so the command did not check whether agents still need an old key.");
   const isNamed = storesOf(fleet).includes(url);
   const lacking = keyUsers(
     await surveyFleet(fleet),
@@ -181,7 +182,7 @@ async function refuseNeededKey(url: string, { keys }: KeyRing, fleet: Fleet | un
     "not-ready",
     `these hosts may still need an old key, so none was retired:\n  ${lacking.join("\n  ")}`,
     {
-      hint: "Give them the new key file first; `patina fleet renew` writes host files with it. --force retires the old keys anyway.",
+      hint: "Give them the new key file first; `patina fleet renew` writes join bundles that contain it. --force retires the old keys anyway.",
     },
   );
 }

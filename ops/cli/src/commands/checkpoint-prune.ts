@@ -23,26 +23,26 @@ interface PruneFlags extends ClusterFlags, Omit<DestructiveFlags, "output"> {
 
 export function addCheckpointPrune(checkpoint: Command): void {
   destructive(withClusterOptions(checkpoint.command("prune")), { needsYes: true })
-    .description("show which checkpoints the retention policy deletes, and why; --yes deletes them")
+    .description("show which checkpoints the retention policy would delete, and why; add --yes to prune them")
     .addOption(
-      new Option("--policy <name>", "how long they are kept")
+      new Option("--policy <name>", "the retention policy, which decides how long checkpoints are kept")
         .choices(Object.keys(RETENTION_POLICIES))
         .default("standard"),
     )
-    .option("--force", "prune even if checkpoints are missing from the store, and without the limit per run")
+    .option("--force", "prune even if checkpoints are missing from the store, and ignore the limit per run")
     .action(run);
 }
 
 async function run(options: PruneFlags): Promise<void> {
   if (options.yes === true && options.dryRun === true)
-    throw new AppError("bad-request", "--dry-run and --yes exclude each other", { hint: "Drop one." });
+    throw new AppError("bad-request", "--dry-run and --yes exclude each other", { hint: "Use only one of them." });
   const fleet = await fleetOf(options);
   const { policy, force = false } = options;
   const yes = await planned(
     withoutYesDry(options),
     clustersOf(fleet, options).map(
       (it) =>
-        `delete the checkpoints of ${it} that were marked a day ago, and mark those that the policy ${policy} ends`,
+        `delete the checkpoints of ${it} that were marked a day ago, and mark those that the policy ${policy} no longer keeps`,
     ),
   );
   const reports: PruneReport[] = [];
@@ -55,7 +55,7 @@ async function run(options: PruneFlags): Promise<void> {
     const noted = (notes ?? []).map(({ manifest }) => manifest);
     const by = newDbId().slice(0, 8);
     const event = new ReportedEvent(fleet, cluster, "prune", `by the policy ${policy}`);
-    if (yes) await event.begin("What is deleted stays so, and every kept checkpoint stays whole.");
+    if (yes) await event.begin("Some checkpoints may already be deleted. Those that the policy keeps are intact.");
     const work = async (): Promise<PruneReport> =>
       prune({ objects, cluster, policy, noted, by, isDryRun: !yes, force });
     reports.push(await event.around(work, (report) => endOf(report, force)));
@@ -77,7 +77,7 @@ function unasked(cluster: string): AppError {
     "retention-refused",
     `no member of ${cluster} answers, so missing checkpoints cannot be detected`,
     {
-      hint: "Start an agent, or `--force`.",
+      hint: "Start an agent, or add `--force` to prune without this check.",
     },
   );
 }
@@ -88,7 +88,7 @@ function textOf({ cluster, keep, go, objections, isDryRun, marked, swept }: Prun
     ...keep.map(({ id, why }) => ["stays", id, why]),
   ];
   const done = isDryRun
-    ? `${cluster}: ${go.length} would go, ${keep.length} stay. Nothing was changed: --yes does it.`
+    ? `${cluster}: ${go.length} would go, ${keep.length} stay. Nothing was changed. Add --yes to prune.`
     : `${cluster}: ${marked.manifests} checkpoints and ${marked.objects} objects marked, to be deleted by a run a day from now; ` +
       `${swept.manifests} checkpoints and ${swept.objects} objects (${swept.bytes} bytes) deleted.`;
   const refused = objections.map((objection) => pc.red(`${objection}\n`)).join("");

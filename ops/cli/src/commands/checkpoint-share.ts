@@ -13,8 +13,10 @@ import { outputOption } from "./output-option.js";
 export function addCheckpointShare(checkpoint: Command): void {
   checkpoint
     .command("share")
-    .description("let a group read and write a store's directory, and close it to other users; run this as root")
-    .argument("<url>", "file:///directory")
+    .description(
+      "give a Unix group read and write access to a store's directory, and deny it to other users (run as root)",
+    )
+    .argument("<url>", "the checkpoint store, as file:///directory")
     .requiredOption("--group <group>", "the name or id of the group that agents and operators are members of")
     .addOption(outputOption())
     .action(share);

@@ -46,31 +46,34 @@ import { fleetOf, fleetToRead } from "./options.js";
 import { checkpointArgument } from "./typed-times.js";
 
 export function addCheckpoint(program: Command): void {
-  const checkpoint = program.command("checkpoint").description("take, check and prune checkpoints in object storage");
+  const checkpoint = program.command("checkpoint").description("create, verify and prune checkpoints (backups)");
   withClusterOptions(checkpoint.command("create").description("take a checkpoint now")).action(create);
   withClusterOptions(checkpoint.command("list").description("list checkpoints"))
-    .argument("[url]", "a store, which then needs no fleet; without --region, all of its clusters")
+    .argument("[url]", "read this store directly, without a fleet; lists all its clusters unless you select one")
     .addOption(
-      new Option("--key-file <file>", "with a URL: of a signed or encrypted store").env("PATINA_CHECKPOINT_KEY_FILE"),
+      new Option("--key-file <file>", "with a URL: the key file, if the store is signed or encrypted").env(
+        "PATINA_CHECKPOINT_KEY_FILE",
+      ),
     )
     .action(list);
   withClusterOptions(
     checkpoint
       .command("show", { hidden: true })
       .description("show a checkpoint's manifest")
-      .argument("<id>", "or `latest`", checkpointArgument),
+      .argument("<id>", "a checkpoint id, a time, or `latest`", checkpointArgument),
   ).action(show);
   withClusterOptions(
     checkpoint
       .command("verify")
-      .description("test a restore: read every byte of a checkpoint, and restore it into a temporary directory")
-      .argument("[id]", "or a time", checkpointArgument, "latest"),
+      .description("test a checkpoint by reading all its data and restoring it to a temporary directory")
+      .argument("[id]", "a checkpoint id, a time, or `latest`", checkpointArgument, "latest"),
   )
-    .option("--quick", "check that every object exists and matches the members' records, without reading it")
+    .option("--quick", "only check that every object exists and matches the members' records, without reading the data")
     .addOption(
-      new Option("--drill", "let an agent restore it and compare it with its rows, and record the result").conflicts(
-        "quick",
-      ),
+      new Option(
+        "--drill",
+        "have an agent run the test restore, compare it with live rows, and record the result",
+      ).conflicts("quick"),
     )
     .action(async (id: string, options: ClusterFlags & { drill?: boolean }) =>
       options.drill === true ? drill(id, options) : verify(id, options),
@@ -78,7 +81,7 @@ export function addCheckpoint(program: Command): void {
   addCheckpointDrill(checkpoint);
   withClusterOptions(checkpoint.command("info"))
     .description("show the age of the newest checkpoints and how long a restore takes, or one checkpoint's manifest")
-    .argument("[id]", "a checkpoint, a time, or `latest`", checkpointArgument)
+    .argument("[id]", "show the manifest of this checkpoint: an id, a time, or `latest`", checkpointArgument)
     .action(async (id: string | undefined, options: ClusterFlags) =>
       id === undefined ? info(options) : show(id, options),
     );
@@ -131,7 +134,7 @@ async function listOfFleet(options: ClusterFlags): Promise<Map<string, CatalogEn
   const wanted = clustersOf(fleet, options);
   for (const cluster of wanted) {
     if (isOnHost && wanted.length > 1 && !local.has(cluster))
-      note(`${cluster} is left out, because this host has no agent of it.`);
+      note(`${cluster} is left out, because this host has no agent in that cluster.`);
     else byCluster.set(cluster, await listOf(cluster));
   }
   return byCluster;
@@ -219,7 +222,7 @@ function printFindings(output: OutputFormat, id: string, reports: readonly Clust
 
 function reportText(id: string, { cluster, chain, objects, findings, spared }: ClusterReport): string {
   if (findings.length === 0) {
-    const copies = spared.length === 0 ? "" : `, of which ${spared.length} are damaged and have a copy that is whole`;
+    const copies = spared.length === 0 ? "" : `, of which ${spared.length} are damaged but have an intact copy`;
     return `${cluster} ${chain?.at(-1)?.id ?? id}: ${pc.green("whole")}, ${objects} objects${copies}\n`;
   }
   return renderTable(

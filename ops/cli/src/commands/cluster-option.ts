@@ -13,7 +13,9 @@ export interface ClusterOptions extends CommonOptions {
 }
 
 export function withCluster(command: Command): Command {
-  return withCommon(command).option("--region <region>", "of this region").option("--global", "of the global tier");
+  return withCommon(command)
+    .option("--region <region>", "the region to work on")
+    .option("--global", "select the global tier instead of a region");
 }
 
 export function clusterOf({ region, global }: ClusterOptions): string {

@@ -27,21 +27,21 @@ const WITHIN_SECONDS = 5;
 const REASON_CHARS_MAX = 160;
 
 export function addConsul(program: Command): void {
-  const consul = program.command("consul").description("check a move from Consul");
+  const consul = program.command("consul").description("check a migration from Consul");
   withCommon(
     consul
       .command("compare [services...]")
-      .description("list what would change for clients that move to Patina from the Consul at CONSUL_HTTP_ADDR"),
+      .description("show what would change for clients that switch to Patina from the Consul at CONSUL_HTTP_ADDR"),
   )
-    .option("--region <region>", "only this region (default: that of each of Consul's datacenters)")
-    .option("--datacenter <name>", "Consul's name for that region, if it is another")
-    .option("--consul-nodes", "leave out the pods and workers that are no nodes of Consul")
+    .option("--region <region>", "compare only this region (default: the region of every Consul datacenter)")
+    .option("--datacenter <name>", "the Consul datacenter to compare with --region, if its name differs")
+    .option("--consul-nodes", "ignore pods and workers that are not Consul nodes")
     .option(
       "--accept <name>",
       "do not fail for this difference, such as query:db or 'NodeMeta:*' (repeatable)",
       collect,
     )
-    .option("--within <seconds>", "how long a difference may last before it counts", secondsIn, WITHIN_SECONDS)
+    .option("--within <seconds>", "how long a difference must persist before it is reported", secondsIn, WITHIN_SECONDS)
     .action(compare);
 }
 

@@ -12,9 +12,9 @@ import { outputOption } from "./output-option.js";
 export function addContext(program: Command): void {
   const context = program
     .command("context")
-    .description("list your fleets, choose the one that commands work on, or add one")
-    .argument("[name]", "the fleet to choose")
-    .argument("[url]", "adds the fleet: the API of any of its agents")
+    .description("list, add or select the fleets that your commands work on")
+    .argument("[name]", "the name of the fleet to select")
+    .argument("[url]", "the API URL of any agent, to add its fleet under that name")
     .option("--remove", "remove the fleet from the list")
     .addOption(outputOption())
     .action((name: string | undefined, url: string | undefined, flags: { remove?: boolean; output: OutputFormat }) => {
@@ -68,5 +68,5 @@ function list({ output }: { output: OutputFormat }): void {
 }
 
 function unknown(name: string): AppError {
-  return new AppError("fleet-unknown", `there is no context ${name}`, { hint: "`patina context` shows them." });
+  return new AppError("fleet-unknown", `there is no context ${name}`, { hint: "`patina context` lists the contexts." });
 }

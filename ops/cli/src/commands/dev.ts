@@ -38,17 +38,17 @@ export function addDev(program: Command): void {
   program
     .command("dev")
     .description("run a fleet of three regions and a global tier on this host")
-    .option("--dir <dir>", "the directory for its data", DEFAULT_DIR)
+    .option("--dir <dir>", "the directory for the fleet's data", DEFAULT_DIR)
     .option("--base-port <port>", "the first port to use", String(DEFAULT_SHAPE.basePort))
-    .option("--machines <count>", "machines in the sample fleet, 0 for none", String(SAMPLE.machines))
-    .option("--trace <file>", "replay this trace instead of loading the sample")
-    .option("--speed <factor>", "how much faster than recorded the trace runs", "20000")
+    .option("--machines <count>", "the number of sample machines to load, or 0 for none", String(SAMPLE.machines))
+    .option("--trace <file>", "replay this workload trace (CSV) instead of loading the sample machines")
+    .option("--speed <factor>", "replay the trace this many times faster than it was recorded", "20000")
     .option("--hold-down <ms>", "how long an app must be gone before the index drops it")
-    .option("--checkpoints <url>", "where checkpoints go: s3://… or file:///… (default: a directory in --dir)")
+    .option("--checkpoints <url>", "the checkpoint store: s3://… or file:///… (default: a directory in --dir)")
     .option("--checkpoint-key <file>", "the key file of a signed or encrypted store")
     .option(
       "--once",
-      "stop once the data is loaded and replicated, instead of waiting for Ctrl-C; exit 7 if a check fails",
+      "stop once the data is loaded and replicated, instead of waiting for Ctrl-C; exit with status 7 if a check fails",
     )
     .action(dev);
 }
@@ -80,7 +80,7 @@ async function dev(flags: DevFlags): Promise<void> {
     );
     if (problem !== undefined) process.exitCode = EXIT.findings;
     if (flags.once === true) return;
-    note(pc.dim("Ctrl-C stops the fleet; its state stays."));
+    note(pc.dim("Ctrl-C stops the fleet. Its data is kept."));
     fleet.supervisor.tellRestarts(note);
     await interrupted.promise;
   } finally {

@@ -6,17 +6,23 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 
 export function withDir(command: Command): Command {
-  const text = "the fleet's directory, with its keys: keep it on your own host, and back it up";
+  const text = "the fleet directory, which holds the fleet's keys; keep it on your workstation, and back it up";
   return command.addOption(new Option("--dir <dir>", text).env("PATINA_FLEET_DIR").default("patina-fleet"));
 }
 
 export function withHostFiles(command: Command): Command {
-  return withSsh(withDir(command).option("--out <dir>", "for the host files, as CLUSTER/NAME.machine", "machines"));
+  return withSsh(
+    withDir(command).option(
+      "--out <dir>",
+      "the directory to write join bundles to, as CLUSTER/NAME.machine",
+      "machines",
+    ),
+  );
 }
 
 export function withSsh(command: Command): Command {
   return command
-    .option("--ssh", "run `patina join FILE` on each host over SSH, instead of writing its host file")
+    .option("--ssh", "run `patina join FILE` on each host over SSH, instead of saving its join bundle locally")
     .addOption(
       new Option("--ssh-user <name>", "like --ssh, but log in as this user and use sudo (default: root)")
         .argParser(userName)
@@ -32,5 +38,9 @@ function userName(text: string): string {
 }
 
 export function withLocations(command: Command): Command {
-  return command.option("--location <region=lat,lon...>", "where regions are, for `--near` and the map", []);
+  return command.option(
+    "--location <region=lat,lon...>",
+    "the coordinates of regions, used by `--near` and the dashboard's map",
+    [],
+  );
 }

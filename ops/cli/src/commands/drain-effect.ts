@@ -53,7 +53,10 @@ const IN_NAME = { app: /^[\w-]+$/, tag: /^[\w.-]+$/ };
 /** Adds `--dry-run` and `--force`. The parameter `force` is the help text for the latter. */
 export function withEffect(command: Command, force: string): Command {
   return command
-    .option("--dry-run", "only name the apps that would have no endpoint, and the Consul names that would end")
+    .option(
+      "--dry-run",
+      "only show which apps would lose their last endpoint, and which Consul names would stop resolving",
+    )
     .option("--force", force);
 }
 
@@ -144,7 +147,7 @@ export async function announce({ force }: EffectFlags, drained: Drained, effect:
 function lossesOf({ region }: Drained, effect: Effect): string[] {
   const { consul_names: names } = effect;
   const consul = (some: readonly string[]): string =>
-    `${counted(some.length, "Consul name")} would end for callers in ${region}: ${listed(some)}. Only APP.query.${CONSUL_DOMAIN} turns to other regions`;
+    `${counted(some.length, "Consul name")} would stop resolving for clients in ${region}: ${listed(some)}. Only APP.query.${CONSUL_DOMAIN} fails over to other regions`;
   return [...strandedTexts(effect), ...(names?.length ? [consul(names)] : [])];
 }
 

@@ -42,9 +42,11 @@ export function withWait(command: Command): Command {
   const time = (flags: string, help: string, ms: number): Option =>
     new Option(flags, help).argParser(duration).default(ms, `${ms / 1000}s`);
   return command
-    .option("--wait", "return when no list has the machines, and the grace time is over")
-    .addOption(time("--grace <time>", "with --wait: the time for DNS caches and proxies to follow", GRACE_MS))
-    .addOption(time("--timeout <time>", "with --wait: give up on the lists after this time", TIMEOUT_MS));
+    .option("--wait", "wait until the machines have left all endpoint lists and the grace period has passed")
+    .addOption(time("--grace <time>", "with --wait: extra time for DNS caches and proxies to update", GRACE_MS))
+    .addOption(
+      time("--timeout <time>", "with --wait: fail if the machines are still listed after this time", TIMEOUT_MS),
+    );
 }
 
 /**
@@ -120,9 +122,9 @@ export async function drainWith<T extends Progress>(order: Order<T>, flags: Wait
     if (monotonicMs() < deadlineMs) continue;
     throw new AppError(
       "not-ready",
-      `the drain is ordered, but these agents still list the machines: ${listing.join(", ")}`,
+      `the drain is recorded, but these agents still list the machines: ${listing.join(", ")}`,
       {
-        hint: "Run `patina status`: they may be cut off.",
+        hint: "Run `patina status`. These agents may be behind a network partition.",
       },
     );
   }

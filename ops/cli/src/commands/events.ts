@@ -26,19 +26,19 @@ interface Flags extends CommonOptions {
 const SHOWN = 50;
 
 export function addEvents(program: Command): void {
-  withCommon(program.command("events").description("list who did what, when and why, the newest first"))
-    .option("--region <region>", "of this region (default: all, and the global tier)")
+  withCommon(program.command("events").description("show the audit log of who did what, when and why, newest first"))
+    .option("--region <region>", "show only this region's events (default: all regions and the global tier)")
     .addOption(globalOption())
-    .option("--since <time>", TIME_HELP, timeParameter)
-    .option("--action <action>", "only this action, such as rollback, drain, revoke or delete")
-    .option("--limit <count>", "events to show", limitUpTo(EVENTS_PAGE.max), SHOWN)
+    .option("--since <time>", `show events since ${TIME_HELP}`, timeParameter)
+    .option("--action <action>", "show only this action, such as rollback, drain, revoke or delete")
+    .option("--limit <count>", "the maximum number of events to show", limitUpTo(EVENTS_PAGE.max), SHOWN)
     .action(events);
 }
 
 export function limitUpTo(max: number): (text: string) => number {
   return (text) => {
     if (/^[1-9]\d*$/.test(text) && Number(text) <= max) return Number(text);
-    throw new InvalidArgumentError(`It is a number from 1 to ${max}.`);
+    throw new InvalidArgumentError(`It must be a number from 1 to ${max}.`);
   };
 }
 

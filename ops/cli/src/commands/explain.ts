@@ -20,8 +20,11 @@ export function addExplain(parent: Command, options?: CommandOptions): void {
       .description("show an app's endpoints, what has changed, and what to do if it is down")
       .argument("<app>"),
   )
-    .option("--near <place>", "answer for a caller in this region, or at `lat,lon` (default: at the router)")
-    .option("--tag <tag>", "answer for a caller that selects this tag")
+    .option(
+      "--near <place>",
+      "show the result for a client in this region, or at `lat,lon` (default: the router's location)",
+    )
+    .option("--tag <tag>", "show the result for a client that filters by this tag")
     .option("--verbose", "show more machines, and the app's path through the global index")
     .action(explain);
 }

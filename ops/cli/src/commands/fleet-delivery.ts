@@ -137,7 +137,7 @@ export async function deliver(deliveries: readonly Delivery[], { sshUser = "root
   for (const delivery of left) writeHostFile(delivery);
   const causes = failures.map(({ message }) => `\n  ${message}`).join("");
   throw new AppError(last.code, `${left.size} of ${counted(deliveries.length, "agent")} did not join:${causes}`, {
-    hint: `${last.hint ?? ""} The fleet's directory has the change, so \`patina fleet renew --ssh\` delivers it again. You can also run \`patina join FILE\` on each host, with the files listed above. They contain private keys, so delete them either way.`,
+    hint: `${last.hint ?? ""} The change is saved in the fleet directory, so \`patina fleet renew --ssh\` delivers it again. You can also run \`patina join FILE\` on each host, with the files listed above. They contain private keys, so delete them either way.`,
   });
 }
 

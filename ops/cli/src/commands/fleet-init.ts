@@ -66,9 +66,9 @@ export async function init(flags: InitFlags): Promise<void> {
     noteKeyBackup(fleet);
   }
   if (machines.length > 0) noteOtherStore(before?.checkpoints, checkpoints);
-  if (regions.length === 0) return note(`${dir} is updated. Hosts get its settings from \`patina fleet renew\`.`);
+  if (regions.length === 0) return note(`${dir} is updated. Hosts get the new settings from \`patina fleet renew\`.`);
   note(
-    `${dir} has the authorities of the global tier and of ${regions.join(", ")}. Back it up: without it, nobody can join.`,
+    `${dir} holds the CAs of the global tier and of ${regions.join(", ")}. Back it up, because you cannot add hosts without it.`,
   );
   if (machines.some(({ cluster }) => cluster === GLOBAL_CLUSTER)) {
     note(
@@ -97,7 +97,7 @@ function checkSecondRegion(
     });
   }
   note(
-    `Before you start apps in the new region, check that \`patina status\` shows the routers as ready. Until a router has reached ${only}, its workers call those apps absent.`,
+    `Before you start apps in the new region, check that \`patina status\` shows the routers as ready. Until a router has reached ${only}, its workers report those apps as absent.`,
   );
 }
 
@@ -135,8 +135,8 @@ function noteOtherStore(former: string | undefined, next: string | undefined): v
   if (former === undefined || next === undefined || former === next) return;
   note(
     isSameStore(former, next)
-      ? "This is the same store with other parameters. Nothing has to be moved."
-      : `Only the directory has changed: nothing was copied from ${former}. To move a running fleet, name that store again, and run \`patina fleet move-store URL\`.`,
+      ? "This is the same store with different parameters, so nothing needs to be moved."
+      : `Only the setting has changed: nothing was copied from ${former}. To move a running fleet, set --checkpoints back to that store, and run \`patina fleet move-store URL\`.`,
   );
 }
 
@@ -175,7 +175,11 @@ function locationIn(text: string, regions: readonly string[]): [string, { lat: n
   const location = { lat: Number(lat), lon: Number(lon) };
   if (regions.includes(region) && Math.abs(location.lat) <= 90 && Math.abs(location.lon) <= 180)
     return [region, location];
-  throw new AppError("bad-request", `--location ${text}: must be one of these regions, with latitude and longitude`, {
-    hint: "Write --location iad=38.9,-77.5.",
-  });
+  throw new AppError(
+    "bad-request",
+    `--location ${text}: must name a region from --region, with its latitude and longitude`,
+    {
+      hint: "Write --location iad=38.9,-77.5.",
+    },
+  );
 }

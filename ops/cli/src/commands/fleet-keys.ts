@@ -16,28 +16,28 @@ import { type FilesFlags, handOver } from "./fleet-delivery.js";
 import { inRegion, withRegion } from "./region-option.js";
 
 const ROUND_PLANS: Readonly<Record<Round, string>> = {
-  trust: "make a new authority and keys, which hosts accept beside the old ones",
-  use: "let hosts use the new keys",
-  forget: "end the old keys, with every certificate and join token that hangs on them",
+  trust: "create a new CA and new keys, which hosts accept in addition to the old ones",
+  use: "switch hosts to the new keys",
+  forget: "stop trusting the old keys, and every certificate and join token that depends on them",
 };
 
 const ROUND_TEXTS: Readonly<Record<Round, string>> = {
-  trust: "hosts accept the new keys. Run this command again when all have joined",
-  use: "hosts use the new keys. Give people new client certificates and enrolling hosts new join tokens now, then run this command again",
-  forget: "hosts refuse the old keys. The rotation is over when all have joined",
+  trust: "hosts accept the new keys. Run this command again once all hosts have installed their join bundles",
+  use: "hosts use the new keys. Issue new client certificates and join tokens now, then run this command again",
+  forget: "hosts reject the old keys. The rotation is complete once all hosts have installed their join bundles",
 };
 
 export function addKeyCommands(fleet: Command): void {
   const writing = (name: string, description: string): Command =>
     withHostFiles(fleet.command(name).description(description));
-  const renewing = writing("renew", "write new files for all hosts, with new certificates");
-  withRegion(renewing, { help: "only this region", orGlobal: true, isOptional: true }).action(renew);
+  const renewing = writing("renew", "create join bundles with new certificates and the current settings for all hosts");
+  withRegion(renewing, { help: "renew only this region's hosts", orGlobal: true, isOptional: true }).action(renew);
   const rotating = writing(
     "rotate",
-    "replace a cluster's CA and keys in three steps; deliver the host files after each",
+    "replace a cluster's CA and keys; run it three times, and deliver the join bundles after each round",
   );
   destructive(withRegion(rotating, { orGlobal: true }))
-    .option("--force", "go on although some hosts lack the last files, and lose those hosts")
+    .option("--force", "continue even if some hosts lack the previous round's join bundles, which cuts those hosts off")
     .action(inRegion(rotate));
 }
 
@@ -66,7 +66,7 @@ async function rotate(
   const behind = force === true ? [] : await machinesBehind(fleet, cluster, round);
   if (behind.length > 0) {
     throw new AppError("not-ready", `the next round would cut off these hosts:\n  ${behind.join("\n  ")}`, {
-      hint: "Run `patina join FILE` there with the last files, which `patina fleet renew` writes again, and wait ten seconds. Enrolled hosts fetch them from a signer, in a small region within a minute.",
+      hint: "Run `patina join FILE` on these hosts with their latest join bundles, and wait ten seconds. `patina fleet renew` writes the bundles again. Enrolled hosts fetch their keys from a signer, which takes up to a minute in a small region.",
     });
   }
   const step = `${ROUNDS.indexOf(round) + 1} of ${ROUNDS.length}`;
@@ -75,7 +75,7 @@ async function rotate(
   useCaller(agents, process.env);
   const event = new ReportedEvent(agents, cluster, "rotate", `round ${step}`);
   await event.begin(
-    "No host changes before it gets its file. `patina fleet renew` writes the files of this round again.",
+    "A host changes only when it installs its join bundle. `patina fleet renew` writes this round's bundles again.",
   );
   await event.around(async () => {
     await beginRound(fleet, cluster, round);

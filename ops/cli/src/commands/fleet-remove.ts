@@ -19,7 +19,7 @@ export async function removeMachine(
   const fleet = new FleetDir(flags.dir);
   const machine = fleet.read().machines.find((each) => each.cluster === cluster && each.name === name);
   if (machine === undefined) throw new AppError("row-absent", `${cluster} has no host ${name}`);
-  const revoking = flags.keepValid === true ? [] : [`revoke its certificate for good`];
+  const revoking = flags.keepValid === true ? [] : [`revoke its certificate permanently`];
   if (!(await confirmed(flags, [`take ${name} of ${cluster} off the list in ${flags.dir}`, ...revoking]))) return;
   await unlist(fleet, machine, flags.keepValid === true ? "keep-valid" : "revoke");
   const next = `workers remove ${cluster === GLOBAL_CLUSTER ? "NODE --global" : `${name} --region ${cluster}`}`;
@@ -50,7 +50,7 @@ export async function unlist(
     note("The fleet has no routers now. Add one, or make it standalone as ops/guide/operate/standalone.md describes.");
   if (machine.signer === true)
     note(
-      `It has the key of the signers' authority, which counts until you replace it: patina fleet rotate --region ${cluster}`,
+      `This host has the key of the signers' CA, which stays valid until you replace it: patina fleet rotate --region ${cluster}`,
     );
 }
 

@@ -36,9 +36,13 @@ type MoveFlags = FilesFlags & KeyFlags & { readonly force?: boolean };
 
 export function withKeyOptions(command: Command): Command {
   return command
-    .addOption(new Option("--encrypt", "make a key that encrypts the checkpoints").conflicts(["sign", "checkpointKey"]))
-    .addOption(new Option("--sign", "make a key that only signs them").conflicts("checkpointKey"))
-    .option("--checkpoint-key <file>", "use this key file of `patina checkpoint keygen`");
+    .addOption(
+      new Option("--encrypt", "generate a key, and encrypt checkpoints with it").conflicts(["sign", "checkpointKey"]),
+    )
+    .addOption(
+      new Option("--sign", "generate a key, and sign checkpoints without encrypting them").conflicts("checkpointKey"),
+    )
+    .option("--checkpoint-key <file>", "use an existing key file from `patina checkpoint keygen`");
 }
 
 /**
@@ -56,20 +60,22 @@ export async function chosenKey(
 }
 
 export function noteKeyBackup({ keys }: FleetDir): void {
-  note(`${keys.path} is the only key to the checkpoints: keep a copy away from this computer and from the store.`);
+  note(`${keys.path} is the only key to the checkpoints: keep a copy away from this workstation and from the store.`);
 }
 
 export function addMoveStore(fleet: Command): void {
   recorded(withKeyOptions(withHostFiles(fleet.command("move-store"))))
-    .description("move the running fleet to another checkpoint store or key; run it again after an interruption")
-    .argument("<url>", "an empty bucket, prefix or directory")
-    .option("--force", "go on although hosts that may be running do not answer")
+    .description(
+      "move the running fleet to another checkpoint store, optionally with a new key; run it again if it is interrupted",
+    )
+    .argument("<url>", "the new store: an empty bucket, prefix or directory")
+    .option("--force", "continue even if hosts that may be running are unreachable")
     .action(async (url: string, flags: MoveFlags) => {
       const agents = new FleetDir(flags.dir).agents();
       useCaller(agents, process.env);
       const [recorder = GLOBAL_CLUSTER] = agents.global.length === 0 ? Object.keys(agents.regions) : [];
       const event = new ReportedEvent(agents, recorder, "move-store", `to ${openObjectStore(url).url}`);
-      await event.begin("Nothing is deleted in either store. The same command goes on with the move.");
+      await event.begin("Nothing was deleted in either store. Run the command again to continue the move.");
       await event.around(async () => moveStore(url, flags));
     });
 }
@@ -90,7 +96,7 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
   // The directory already names the new store if an earlier run got past the copying.
   const isThere = openObjectStore(former).url === store;
   if (!isThere && isSameStore(former, url)) {
-    throw new AppError("store-differs", `${store} is the fleet's present store with other parameters`, {
+    throw new AppError("store-differs", `${store} is the fleet's current store with different parameters`, {
       hint: `To change them, run \`patina fleet init --checkpoints '${url}'\` and \`patina fleet renew\`. A move needs an empty bucket or prefix.`,
     });
   }
@@ -116,13 +122,15 @@ async function moveStore(url: string, flags: MoveFlags): Promise<void> {
   note(`The fleet's store is ${store}; ${counted(switched, "agent")} switched. Nothing was deleted in the former one.`);
   for (const { name, reason } of left) note(`${name} has not switched: ${reason}`);
   if (left.length > 0)
-    note("Such a host takes no checkpoints until it joins with its file, or you run this command again.");
+    note("These hosts take no checkpoints until they install their new join bundles, or you run this command again.");
   if (left.some(({ isRunning }) => isRunning)) process.exitCode = EXIT.findings;
   if (ring !== undefined) noteKeyBackup(dir);
   note(
-    "Keep the former store, free of expiry rules, until `patina status` warns of no host that still names it. Enrolled hosts have to join again.",
+    "Keep the former store, without expiry rules, until `patina status` stops warning about hosts that are configured with it. Enrolled hosts have to join again.",
   );
-  note("A host that loses its disk needs its new file, and signers need theirs for hosts that enrol:");
+  note(
+    "Install the new join bundles. A host needs its bundle to recover from a lost disk, and a signer to enrol hosts:",
+  );
   await handOver(dir, dir.read().machines, flags);
 }
 
@@ -140,7 +148,7 @@ async function keyFor(
   const ring = (await chosenKey(flags, made)) ?? made ?? present;
   if (ring?.names !== made?.names && (made !== undefined || isThere)) {
     throw new AppError("sealing-mismatch", `${store} has ${made === undefined ? "no" : "another"} key already`, {
-      hint: "Objects are never overwritten, so another key needs an empty bucket or prefix. Without a key's option, the command goes on.",
+      hint: "Objects are never overwritten, so a different key needs an empty bucket or prefix. To continue with this store, omit the key option.",
     });
   }
   // Prefer the current key file, which may have been rotated since an earlier run copied it.
@@ -155,6 +163,6 @@ function noteCopied({ checkpoints, bytes, findings }: Copied): void {
   if (findings.length === 0) return;
   const named = findings.slice(0, NAMED_MAX).map(({ object, problem }) => `${object} (${problem})`);
   note(
-    `The former store could not supply ${counted(findings.length, "object")}, so older checkpoints lack them in both: ${named.join(", ")}`,
+    `The former store could not supply ${counted(findings.length, "object")}, so older checkpoints lack them in both stores: ${named.join(", ")}`,
   );
 }

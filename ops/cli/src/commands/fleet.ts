@@ -31,60 +31,66 @@ import { addRegionForget } from "./region-retire.js";
 const TOKEN_MS = 90 * 86_400_000;
 
 export function addFleet(program: Command): void {
-  const fleet = program.command("fleet").description("set up a fleet: its authorities, and a file for each host");
+  const fleet = program.command("fleet").description("set up a fleet, and manage its CAs and join bundles");
   const add = (name: string, description: string): Command => withDir(fleet.command(name).description(description));
   withLocations(
     withRegions(
       withKeyOptions(add("init", "create a fleet, or change its settings")),
-      "its regions (repeatable). Not needed to change the settings of an existing fleet",
+      "the fleet's regions (repeatable); not needed when you change the settings of an existing fleet",
       ["checkpoints", "retention", "standalone", "dns", "register", "env"],
     ),
   )
-    .option("--checkpoints <url>", "s3://bucket/prefix?region=…, or a file:///directory that all hosts share")
+    .option(
+      "--checkpoints <url>",
+      "the checkpoint store: s3://bucket/prefix?region=…, or a file:///directory that all hosts share",
+    )
     .addOption(
       new Option(
         "--retention <policy>",
-        "which checkpoints agents delete; `none` if they may not delete (default: standard)",
+        "the policy by which agents delete old checkpoints, or `none` to never delete any (default: standard)",
       ).choices(["none", ...Object.keys(RETENTION_POLICIES)]),
     )
-    .option("--standalone", "state that this one region is the whole fleet, so that it needs no routers")
-    .option("--dns <[host:]port>", "let every worker answer DNS queries for patina.internal")
-    .option("--no-dns", "remove that setting")
+    .option("--standalone", "run the fleet as a single region without routers")
+    .option("--dns <[host:]port>", "serve DNS for patina.internal at this address on every worker")
+    .option("--no-dns", "remove the --dns setting")
     .option("--register <flags>", "run `patina register` on every worker, with flags such as '--docker'")
-    .option("--no-register", "remove that setting; registrars that already run keep their flags")
-    .option("--env <name...>", "copy these variables of your shell, such as the keys for S3, into every host file")
-    .option("--no-env", "remove all such variables")
+    .option("--no-register", "remove the --register setting; registrars that are already running keep their flags")
+    .option("--env <name...>", "copy these environment variables, such as S3 credentials, into every join bundle")
+    .option("--no-env", "remove all variables that were added with --env")
     .action(init);
   withSsh(
-    withRegion(add("add", "add a worker or a router: write its host file, or write that again"), { orGlobal: true }),
+    withRegion(
+      add("add", "add a worker or a router and create its join bundle, or recreate an existing host's bundle"),
+      { orGlobal: true },
+    ),
   )
     .argument("<name>", "the host's name, unique in its cluster")
     .requiredOption(
       "--address <host>",
-      "its DNS name or address, as all other hosts reach it; a router may use a worker's",
+      "the DNS name or IP address at which other hosts reach this host; a router may share a worker's address",
     )
     .addOption(
       new Option("--install <package>", "like --ssh, but first install this Debian package on the host").implies({
         ssh: true,
       }),
     )
-    .option("--out <file>", "where to write it (default: NAME.machine)")
-    .option("--signer", "let hosts enrol at this worker, with the token of `patina fleet token`")
-    .option("--days <days>", "how long its certificates are valid (default: as long as the authority)", wholeDays)
+    .option("--out <file>", "where to write the join bundle (default: NAME.machine)")
+    .option("--signer", "let this worker issue certificates to hosts that enrol with a token from `patina fleet token`")
+    .option("--days <days>", "how long the host's certificates are valid (default: until the CA expires)", wholeDays)
     .action(inRegion(addHost));
-  recorded(withRegion(add("token", "make a token with which any number of hosts enrol in a region")))
+  recorded(withRegion(add("token", "create a join token with which any number of hosts can enrol in a region")))
     .addOption(
-      new Option("--expires <time>", "how long hosts can enrol with it").argParser(duration).default(TOKEN_MS, "90d"),
+      new Option("--expires <time>", "how long the token is valid").argParser(duration).default(TOKEN_MS, "90d"),
     )
-    .option("--network <cidr...>", "only for hosts in these networks, such as 10.1.0.0/16", [])
+    .option("--network <cidr...>", "accept only hosts in these networks, such as 10.1.0.0/16", [])
     .addOption(outputOption())
     .action(inRegion(token));
   destructive(withRegion(withDir(fleet.command("remove", { hidden: true })), { orGlobal: true }))
-    .description("forget a host, and revoke its certificate")
+    .description("remove a host from the fleet directory, and revoke its certificate")
     .argument("<name>")
-    .option("--keep-valid", "ask no agent, and keep its certificate for a later `fleet add`")
+    .option("--keep-valid", "keep the certificate valid for a later `fleet add`, and contact no agent")
     .action(inRegion(removeMachine));
-  add("list", "list the hosts").addOption(outputOption()).action(list);
+  add("list", "list the hosts in the fleet directory").addOption(outputOption()).action(list);
   addKeyCommands(fleet);
   addMoveStore(fleet);
   addRegionForget(fleet, "retire");
@@ -132,7 +138,7 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
   fleet.write(next);
   if (plan.standalone !== next.standalone)
     note(
-      "The fleet is no longer standalone. Once all routers have joined, update the workers' files: patina fleet renew --ssh",
+      "The fleet is no longer standalone. Once all routers have joined, update the workers' join bundles: patina fleet renew --ssh",
     );
   const outOfOthers = join(dirname(out), "machines");
   if (flags.ssh === true)
@@ -142,11 +148,11 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
     );
   process.stdout.write(`${address} ${out}\n`);
   note(
-    `${out} makes ${address} the host ${name} of ${cluster}. It has a private key: copy it there safely, and delete it after use.`,
+    `${out} is the join bundle for ${name} of ${cluster}. It contains a private key, so copy it securely to ${address}, and delete it after use.`,
   );
   note(pc.dim(`  patina join ${out}     # on ${address}`));
   if (others.length === 0) return;
-  note("These hosts have to join again before others enrol, to learn of the signer:");
+  note("Before any host enrols, these hosts must install new join bundles to learn of the signer:");
   await handOver(fleet, others, { dir, out: outOfOthers });
 }
 

@@ -22,7 +22,7 @@ interface RowFlags extends CommonOptions {
 
 type HandoffFlags = Partial<RowFlags> & CommonOptions & { to?: string; claim?: boolean; list?: boolean };
 
-const KEY_HELP = "the key's values in order, one by one or with commas between";
+const KEY_HELP = "the values of the row's primary key, in order, separated by spaces or commas";
 
 type HandoffResult = Answer<typeof API.handOff>;
 
@@ -36,18 +36,22 @@ interface Contested {
 
 export function addHandoff(program: Command): void {
   const handoff: Command = recorded(withCommon(program.command("handoff")))
-    .description("give a row to another worker, or take it over from one that is gone")
-    .argument("[table]")
+    .description("transfer a row to another worker, or claim it from a worker that is gone")
+    .argument("[table]", "the row's table")
     .argument("[key...]", KEY_HELP)
-    .option("--region <region>", "in this region")
+    .option("--region <region>", "the row's region")
     .option("--to <worker>", "the worker that receives the row")
-    .addOption(new Option("--claim", "take the row over for the worker of --agent").conflicts("to"))
-    .option("--agent <name>", "at this agent (default: the owner of the row; with --claim, any)")
     .addOption(
-      new Option("--list", "list rows that two workers claimed, and writes rejected after a hand-over").conflicts([
+      new Option("--claim", "make the worker of --agent the owner, without involving the current owner").conflicts(
         "to",
-        "claim",
-      ]),
+      ),
+    )
+    .option("--agent <name>", "the agent to send the request to (default: the row's owner, or any agent with --claim)")
+    .addOption(
+      new Option(
+        "--list",
+        "list rows that two workers have claimed, and writes that were rejected after a handoff",
+      ).conflicts(["to", "claim"]),
     )
     .action(async (table: string | undefined, key: string[], options: HandoffFlags) => {
       if (options.list === true) return list(options);
@@ -59,15 +63,15 @@ export function addHandoff(program: Command): void {
         : handOver(table, key, options);
     });
   withCommon(handoff.command("list", { hidden: true }))
-    .option("--region <region>", "of this region (default: every region)")
+    .option("--region <region>", "list only this region (default: all regions)")
     // Commander stores an option on the parent command if both define it, so the parent's options are included.
     .action(async (_none: unknown, command: Command) => list(command.optsWithGlobals()));
   recorded(withCommon(program.command("claim", { hidden: true })))
     .description("take a row over from a worker that is gone")
     .argument("<table>")
     .argument("<key...>", KEY_HELP)
-    .requiredOption("--region <region>", "in this region")
-    .option("--agent <name>", "for the worker of this agent (default: the first agent that answers)")
+    .requiredOption("--region <region>", "the row's region")
+    .option("--agent <name>", "the agent whose worker becomes the owner (default: the first reachable agent)")
     .action(claim);
 }
 

@@ -25,13 +25,13 @@ export function addHistory(parent: Command, options?: CommandOptions): void {
   withCommon(
     parent
       .command("history", options)
-      .description("list the changes of an app's machines, the newest first")
+      .description("list the changes to an app's machines, newest first")
       .argument("<app>"),
   )
-    .option("--since <time>", TIME_HELP, timeParameter, "2h")
-    .option("--until <time>", "leave out changes after this time", timeParameter)
-    .option("--limit <count>", "changes to show", "500")
-    .option("--region <region>", "ask only this region, without a router")
+    .option("--since <time>", `show changes since ${TIME_HELP}`, timeParameter, "2h")
+    .option("--until <time>", "show changes only up to this time", timeParameter)
+    .option("--limit <count>", "the maximum number of changes to show", "500")
+    .option("--region <region>", "query only this region, bypassing the routers")
     .action(history);
 }
 

@@ -52,8 +52,8 @@ export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: stri
     const member = await memberOf(fleet, cluster, node ?? name).catch(async (missing: unknown) => {
       if (listed === undefined) throw cluster === GLOBAL_CLUSTER ? missing : thrown;
       if (flags.force === true || !isUnreachable(missing) || !(await mayRunUnseen(fleet, cluster))) return undefined;
-      throw new AppError("region-unreachable", `this host cannot reach ${cluster}, so ${name} may well run`, {
-        hint: `Nothing was changed. Give --addr an agent of ${cluster}. If the host is gone or in other hands, add --force.`,
+      throw new AppError("region-unreachable", `this host cannot reach ${cluster}, so ${name} may still be running`, {
+        hint: `Nothing was changed. Point --addr at an agent of ${cluster}. If the host is gone or compromised, add --force.`,
       });
     });
     const nodes = node === undefined ? [] : [{ node, api: undefined }];

@@ -44,57 +44,76 @@ interface ImportFlags extends CommonOptions, ReadFlags {
 }
 
 const HELP = `
-Text is UTF-8 or UTF-16. NDJSON is one JSON object a line; JSON is a list of objects, or what kubectl and docker print. The
-header of CSV names the columns, parted by commas, semicolons, tabs or bars. A value that its column would change is refused.
-An empty field is NULL where the column may be null, else empty in a TEXT column and the default in any other.
+Formats:
+  Text must be UTF-8 or UTF-16, unless you pass --encoding. NDJSON has one JSON object per line. JSON is a list of
+  objects, or the output of kubectl or docker. CSV needs a header with the column names, separated by commas,
+  semicolons, tabs or vertical bars.
 
-Rows go in a hundred or so a transaction, and what is in stays in. On an error or Ctrl-C it says up to which line rows are
-in: --skip with that number goes on from there. With -o json it prints a line of progress every second and one at the end.
+Values:
+  A value is rejected if its column cannot store it unchanged. An empty field becomes NULL if the column allows that.
+  Otherwise it becomes an empty string in a TEXT column, and the default value in any other column.
 
-The first invalid row ends the import. With --rejects, invalid rows are left out and written to that file as they were, with the
-first line of a CSV file; the cause of each is reported. Correct them there, and import the file.
+Progress:
+  Rows are committed in transactions of about a hundred, and are kept if the import fails later. After an error or
+  Ctrl-C, the command prints the last imported line. Pass that number to --skip to continue. With -o json, the command
+  prints a progress line every second, and a summary at the end.
 
-Exit status: 0 all in · 1 a row was refused · 2 a line that cannot be read · 3 no such table or region · 4 unreachable ·
-7 some rows are in the --rejects file, all others in · 130 stopped by Ctrl-C`;
+Invalid rows:
+  The import stops at the first invalid row. With --rejects, it reports each invalid row, copies it to that file (after
+  the CSV header, if any), and continues. Correct the rows in that file, and then import it.
+
+Exit status:
+  0    all rows were imported
+  1    a row was rejected
+  2    a line could not be parsed
+  3    the table or region does not exist
+  4    no agent is reachable
+  7    some rows were written to the --rejects file, and all others were imported
+  130  the import was stopped by Ctrl-C`;
 
 export function addImport(program: Command): void {
   destructive(withCommon(program.command("import")), { onlyWith: "prune" })
     .description("import a CSV, NDJSON or JSON file into a table")
-    .argument("[table]")
-    .argument("[file]", "a file, or - for standard input", "-")
-    .option("--region <region>", "into this region")
-    .option("--global", "into the global tier")
-    .addOption(new Option("--format <format>", "by the file's name when left out").choices(IMPORT_FORMATS))
-    .option("--encoding <name>", "of a file that is not Unicode, such as windows-1252")
+    .argument("[table]", "the table to import into")
+    .argument("[file]", "the file to import, or - for standard input", "-")
+    .option("--region <region>", "import into this region")
+    .option("--global", "import into the global tier")
     .addOption(
-      new Option("--decimal <sign>", "of numbers in CSV; allows separators of thousands").choices(["point", "comma"]),
+      new Option("--format <format>", "the input format, if the file's extension does not show it").choices(
+        IMPORT_FORMATS,
+      ),
     )
-    .option("--null <text>", "a CSV field that stands for no value; repeat for more", collect)
+    .option("--encoding <name>", "the encoding of a file that is not Unicode, such as windows-1252")
+    .addOption(
+      new Option(
+        "--decimal <sign>",
+        "the decimal separator in CSV numbers; setting it also allows thousands separators",
+      ).choices(["point", "comma"]),
+    )
+    .option("--null <text>", "treat this text in a CSV field as a missing value (repeatable)", collect)
     .option(
       "--map <column=field>",
-      "fill a column from another field, or from a path in JSON; repeat for more",
+      "fill a column from a field with another name, or from a JSON path (repeatable)",
       collect,
     )
-    .option("--ignore-unknown", "leave out fields for which the table has no column")
-    .option("--allow-empty", "accept a file without any text")
+    .option("--ignore-unknown", "ignore fields for which the table has no column")
+    .option("--allow-empty", "accept an empty file")
     .option(
       "--skip <lines>",
-      "skip this many lines, or objects of a JSON document, which were imported before",
+      "skip this many lines (or objects of a JSON document), to continue an interrupted import",
       lineCount,
       0,
     )
-    .option("--rejects <file>", "go on after invalid rows, and write them to this new file")
+    .option("--rejects <file>", "write invalid rows to this new file and continue, instead of stopping")
     .addOption(
-      new Option("--corrosion <file>", "instead: copy all tables of a Corrosion agent's database").conflicts([
-        "rejects",
-        "map",
-        "skip",
-        "format",
-      ]),
+      new Option(
+        "--corrosion <file>",
+        "copy all tables from this Corrosion database, instead of importing a file",
+      ).conflicts(["rejects", "map", "skip", "format"]),
     )
-    .option("--prune", "with --corrosion: also delete the rows that it does not have")
-    .option("--allow-gaps", "with --prune: go on although that agent has not caught up")
-    .option("--without <table>", "with --corrosion: leave this table out; repeat for more", collect)
+    .option("--prune", "with --corrosion: also delete rows that are not in the Corrosion database")
+    .option("--allow-gaps", "with --prune: continue even if the Corrosion agent has not caught up with its cluster")
+    .option("--without <table>", "with --corrosion: skip this table (repeatable)", collect)
     .addHelpText("after", HELP)
     .action(importAny);
 }
@@ -108,7 +127,7 @@ async function importAny(
   const isOfCorrosion = corrosion !== undefined || isPruned || allowsGaps || without.length > 0;
   if (table !== undefined && !isOfCorrosion) return importFile(table, file, options);
   if (table !== undefined || corrosion === undefined) {
-    throw new AppError("bad-request", "name a table, or a database of Corrosion", {
+    throw new AppError("bad-request", "specify either a table or a Corrosion database", {
       hint: "Write `import TABLE FILE` or `import --corrosion FILE [--prune]`.",
     });
   }
@@ -120,7 +139,8 @@ async function importAny(
       ([name, rows]) => `copy ${name}, and delete its ${counted(rows, "row")} that Corrosion lacks`,
     );
     const isReal = await planned(options, plan);
-    if (isReal) await event.begin("What is written stays so. The same command does the rest.");
+    if (isReal)
+      await event.begin("The rows that were already written are kept. Run the command again to copy the rest.");
     return isReal;
   };
   const wanted = { isPruned, allowsGaps, without, confirm, onNote: note };
@@ -258,5 +278,5 @@ function unreadableFile(thrown: unknown, file: string): AppError {
 
 function lineCount(text: string): number {
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  throw new InvalidArgumentError("It is a number of lines.");
+  throw new InvalidArgumentError("It must be a number of lines.");
 }

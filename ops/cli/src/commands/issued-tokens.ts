@@ -40,9 +40,13 @@ export function chosenToKeep(issued: readonly IssuedToken[], { keepIssued, keep 
   const ids = keep?.split(",").map((id) => id.trim()) ?? [];
   const unknown = ids.find((id) => !issued.some((it) => it.id === id));
   if (unknown === undefined) return issued.filter(({ id }) => keepIssued === true || ids.includes(id));
-  throw new AppError("bad-request", `--keep ${unknown.slice(0, 16)}: no such token would end, so nothing was revoked`, {
-    hint: `These would: ${issued.map(({ id }) => id).join(", ") || "none"}.`,
-  });
+  throw new AppError(
+    "bad-request",
+    `--keep ${unknown.slice(0, 16)}: this is not one of the affected tokens, so nothing was revoked`,
+    {
+      hint: `The affected tokens are: ${issued.map(({ id }) => id).join(", ") || "none"}.`,
+    },
+  );
 }
 
 /** Returns one line of the plan for each token, which says whether it is kept. */
@@ -50,7 +54,7 @@ export function issuedLines(issued: readonly IssuedToken[], kept: readonly Issue
   return issued.map((token) => {
     const { id, right, name } = token;
     const what = right === "join" ? `the extension of join token ${id}` : `token ${id} (${right}) ${name}`;
-    return printable(`${kept.includes(token) ? "keep" : "end"} ${what}`.trimEnd());
+    return printable(`${kept.includes(token) ? "keep" : "revoke"} ${what}`.trimEnd());
   });
 }
 
@@ -71,7 +75,7 @@ export async function takeOver(
     pair !== undefined &&
     ids.includes(certificateId(new X509Certificate(pair.certificate).serialNumber))
   ) {
-    throw new AppError("bad-request", "a certificate cannot keep tokens through its own revocation", {
+    throw new AppError("bad-request", "you cannot keep tokens while revoking the certificate that you are using", {
       hint: "Run the command as another operator.",
     });
   }
@@ -82,7 +86,7 @@ export async function takeOver(
     if (right === "join") return [];
     if (right !== "operate" || pair === undefined) return [{ id }];
     if (fingerprint === undefined)
-      throw new AppError("switched-off", `an agent of ${cluster} is of a release that cannot keep the token ${id}`, {
+      throw new AppError("switched-off", `an agent of ${cluster} runs a release that cannot keep the token ${id}`, {
         hint: "Upgrade the cluster first.",
       });
     const endMs = Date.parse(expires);
@@ -98,5 +102,5 @@ export async function tokenPlan(
   { keepIssued }: KeepFlags,
 ): Promise<string[]> {
   const issued = await tokensEndingWith(fleet, cluster, [tokenId(id)]);
-  return [`revoke token ${id} in ${cluster} for good`, ...issuedLines(issued, keepIssued === true ? issued : [])];
+  return [`revoke token ${id} in ${cluster} permanently`, ...issuedLines(issued, keepIssued === true ? issued : [])];
 }

@@ -22,6 +22,8 @@ export async function announceJoinToken(dir: FleetDir, token: string, signers: r
       signers.map(async (api) => new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.recordJoinToken, { body })),
     );
   } catch {
-    note("No signer has recorded it, so it appears in token lists and expiry warnings only after its first use.");
+    note(
+      "No signer has recorded the token, so it appears in token lists and expiry warnings only after its first use.",
+    );
   }
 }

@@ -63,20 +63,27 @@ const URL_START = /^[a-z]+:\/\//i;
 export function addJoin(program: Command): void {
   program
     .command("join")
-    .description(
-      "make this host a member, with the host file of `patina fleet add` or a join token, and start its agent",
+    .description("join this host to a fleet with a join bundle or a join token, and start its agent")
+    .argument(
+      "<source...>",
+      "a join bundle from `patina fleet add`, - for standard input, or the https:// URLs of signers",
     )
-    .argument("<source...>", "the host file, - for standard input, or the https:// URLs of signers")
-    .option("--token <token>", "with URLs: the token of `patina fleet token` (default: PATINA_JOIN_TOKEN)")
+    .option("--token <token>", "with URLs: the join token from `patina fleet token` (default: PATINA_JOIN_TOKEN)")
     .addOption(
-      new Option("--token-file <file>", "with URLs: a file with the token, or - for standard input").conflicts("token"),
+      new Option(
+        "--token-file <file>",
+        "with URLs: read the join token from this file, or from standard input with -",
+      ).conflicts("token"),
     )
     .option("--name <name>", "with URLs: the worker's name (default: this host's name)")
-    .option("--address <host>", "with URLs: how other hosts reach it (default: its address towards the signer)")
+    .option(
+      "--address <host>",
+      "with URLs: the address at which other hosts reach this host (default: the address that it uses to reach the signer)",
+    )
     .addOption(
       new Option(
         "--wait <time>",
-        "how long the agent may wait for its store; with URLs also for signers, the clock, and a name or an address that a member still has",
+        "how long to wait for the checkpoint store; with URLs, also for a signer, for a correct clock, and for another member to release the name or address",
       )
         .argParser(duration)
         .default(WAIT_MS, "5m"),
@@ -85,9 +92,9 @@ export function addJoin(program: Command): void {
     .option("--data <dir>", "the directory for the database", USUAL.data)
     .option(
       "--register <flags>",
-      "also run `patina register` with these flags from a unit, such as '--docker --consul'",
+      "also run `patina register` as a systemd service with these flags, such as '--docker --consul'",
     )
-    .option("--no-start", "only write and check the files")
+    .option("--no-start", "install and check the files without starting the agent")
     .action(join);
 }
 
@@ -101,7 +108,7 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   const wordsOfFleet = joined.register === undefined ? undefined : registerWords(joined.register);
   if (isKept) {
     note(
-      `${config} was changed by hand, and stays as it is. To let it follow the fleet, move your changes to ${localConfigOf(config)}, delete it, and join again.`,
+      `${config} was changed by hand, so it was not updated. To apply the fleet's settings, move your changes to ${localConfigOf(config)}, delete the changed file, and join again.`,
     );
   }
   const environment = resolve(etc, `${cluster}.env`);
@@ -144,12 +151,12 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   if (isAgentRunning(resolve(data, cluster, "node"))) {
     note(
       isNew
-        ? "The agent runs with its old configuration: restart it."
+        ? "The agent is still running with its old configuration. Restart it."
         : "The running agent loads the files within seconds.",
     );
     return;
   }
-  note("There is no systemd here, so the agent runs until this command ends.");
+  note("There is no systemd here, so the agent runs until this command exits.");
   await keepAgentRunning(config);
 }
 
@@ -172,16 +179,22 @@ async function standingOf(socket: string): Promise<string> {
  */
 async function installFromFile([file = "", ...more]: readonly string[], flags: JoinFlags): Promise<Joined | undefined> {
   if (more.length > 0 || (flags.token ?? flags.tokenFile ?? flags.name ?? flags.address) !== undefined) {
-    throw new AppError("bad-request", "a host file comes alone, without a token, a name or an address", {
-      hint: "To enrol with a token, name a signer by its URL, such as https://signer-1.internal:8080.",
-    });
+    throw new AppError(
+      "bad-request",
+      "a join bundle cannot be combined with another source, a token, a name or an address",
+      {
+        hint: "To enrol with a token, name a signer by its URL, such as https://signer-1.internal:8080.",
+      },
+    );
   }
   const machine = await readMachineFile(file);
   if (flags.register !== undefined && machine.cluster === GLOBAL_CLUSTER)
-    throw new AppError("bad-request", "--register: a global host has no services", { hint: "Use it on workers." });
+    throw new AppError("bad-request", "--register: a router has no services to register", {
+      hint: "Use it on workers.",
+    });
   const conflict = await conflictOnHost(machine, flags);
   if (conflict === undefined) return { ...machine, ...installMachine(machine, flags) };
-  note(`${findingsText(`The host file of ${machine.name}`, [conflict])}Nothing was changed on this host.`);
+  note(`${findingsText(`The join bundle of ${machine.name}`, [conflict])}Nothing was changed on this host.`);
   process.exitCode = EXIT_CONFIG;
   return undefined;
 }
@@ -189,7 +202,7 @@ async function installFromFile([file = "", ...more]: readonly string[], flags: J
 async function installByToken(urls: readonly string[], flags: JoinFlags): Promise<Joined> {
   const wrong = urls.find((url) => !url.startsWith("https://") || !URL.canParse(url));
   if (wrong !== undefined) {
-    throw new AppError("bad-request", `${wrong} is no https:// URL`, {
+    throw new AppError("bad-request", `${wrong} is not an https:// URL`, {
       hint: "Use a URL that `patina fleet token` printed, such as https://signer-1.internal:8080.",
     });
   }
@@ -197,7 +210,7 @@ async function installByToken(urls: readonly string[], flags: JoinFlags): Promis
   const token = (await tokenOf(flags)).trim();
   if (token === "") {
     throw new AppError("bad-request", "a host needs a join token to enrol", {
-      hint: "Give that of `patina fleet token --region REGION` with --token, --token-file or PATINA_JOIN_TOKEN.",
+      hint: "Pass the token from `patina fleet token --region REGION` with --token, --token-file or PATINA_JOIN_TOKEN.",
     });
   }
   return enrol({ etc, data, urls, token, name, hostname: hostname(), address, waitMs, tell: note });

@@ -16,13 +16,13 @@ type MembersDocument = Answer<typeof API.listMembers>;
 
 export function addMembers(program: Command): void {
   const command = withCommon(program.command("members").description("list the members of a cluster and their states"))
-    .option("--region <region>", "of this region (default: every region)")
-    .option("--global", "of the global tier")
+    .option("--region <region>", "list only this region's members (default: all regions)")
+    .option("--global", "list the routers of the global tier")
     .action(members);
   destructive(command.command("evict", { hidden: true }))
     .configureHelp({ showGlobalOptions: true })
     .description("evict a member that will not come back")
-    .argument("<node>", "the member's node id, its first digits, or its worker's name")
+    .argument("<node>", "the member's node id, a prefix of that id, or its worker name")
     .action(async (node: string, _options: unknown, self: Command) => evict(node, self.optsWithGlobals()));
 }
 
@@ -48,7 +48,7 @@ async function evict(
     if (!(await confirmed(options, [`evict node ${node} from ${cluster}, which then no longer waits for its writes`])))
       return;
     await client.call(API.evictMember, { path: { node } });
-    return print(options.output, { cluster, evicted: node }, () => `${cluster} gave up ${node}\n`);
+    return print(options.output, { cluster, evicted: node }, () => `${cluster} evicted ${node}\n`);
   }
   throw new AppError("member-unknown", `no member of ${clusters.join(", ")} begins with ${prefix}`, {
     hint: "`patina members` lists them.",

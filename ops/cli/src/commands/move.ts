@@ -28,15 +28,15 @@ const TABLE = "machines";
 export function addMove(program: Command): void {
   const command = program
     .command("move")
-    .description("give a machine to another worker, in its region or in another one")
+    .description("move a machine's row to another worker, in the same region or another one")
     .argument("[machine]", "the machine's id")
-    .option("--to <worker>", "the worker that receives it")
-    .option("--region <region>", "the worker's region, if several have a worker of that name")
-    .option("--set <column=value...>", "columns that change with the move, such as address=10.0.0.8:80", [])
-    .option("--table <table>", `the table of the machine (default: ${TABLE}; for all open moves, every table)`)
-    .option("--app <app>", "the machine's app, if several have a machine of that id")
+    .option("--to <worker>", "the destination worker")
+    .option("--region <region>", "the destination worker's region, if several regions have a worker with that name")
+    .option("--set <column=value...>", "change these columns during the move, such as address=10.0.0.8:80", [])
+    .option("--table <table>", `the machine's table (default: ${TABLE}, or every table when settling all moves)`)
+    .option("--app <app>", "the machine's app, if several apps have a machine with that id")
     .addOption(
-      new Option("--settle", "end the open moves of all machines, or of this one").conflicts([
+      new Option("--settle", "complete or cancel the unfinished move of this machine, or of all machines").conflicts([
         "to",
         "region",
         "app",
@@ -44,7 +44,9 @@ export function addMove(program: Command): void {
       ]),
     )
     .addOption(
-      new Option("--abandon", "with --settle: give up machines without a row whose worker is down").conflicts("to"),
+      new Option("--abandon", "with --settle: abandon machines whose row is lost and whose worker is down").conflicts(
+        "to",
+      ),
     );
   destructive(withCommon(command), { onlyWith: "abandon" }).action(move);
 }
@@ -75,9 +77,9 @@ async function settle(id: string | undefined, options: MoveFlags): Promise<void>
   const only = id === undefined ? undefined : [{ table: table ?? TABLE, id }];
   const wanted = { fleet: await fleetOf(options), only, table };
   const event = new ReportedEvent(wanted.fleet, GLOBAL_CLUSTER, "abandon", id ?? "open moves");
-  const plan = `settle the open moves${id === undefined ? "" : ` of ${id}`}, and give up machines without a row whose worker is down`;
+  const plan = `settle the open moves${id === undefined ? "" : ` of ${id}`}, and abandon machines whose row is lost and whose worker is down`;
   const mayWrite = abandons !== true || (await planned(options, [plan]));
-  if (mayWrite && abandons === true) await event.begin("The same command settles the rest.");
+  if (mayWrite && abandons === true) await event.begin("Run the command again to settle the remaining moves.");
   const moves = await event.around(async () => settleMoves({ ...wanted, mayWrite, abandons }));
   print(output, moves, () => movesText(moves) || "no move is open\n");
   if (moves.unread.length > 0) process.exitCode = EXIT.unreachable;

@@ -23,11 +23,13 @@ export interface CommonOptions {
 export function withCommon(command: Command): Command {
   return command
     .addOption(
-      new Option("--fleet <file>", "a file that lists the fleet's agents, or the directory of `patina fleet`").env(
-        "PATINA_FLEET",
+      new Option("--fleet <file>", "the fleet directory, or a file that lists the fleet's agents").env("PATINA_FLEET"),
+    )
+    .addOption(
+      new Option("--addr <url>", "the URL of any agent, through which the rest of the fleet is discovered").env(
+        "PATINA_ADDR",
       ),
     )
-    .addOption(new Option("--addr <url>", "any agent of the fleet; the others are found through it").env("PATINA_ADDR"))
     .addOption(outputOption());
 }
 
@@ -93,7 +95,7 @@ export async function namedFleet({ fleet, addr }: CommonOptions): Promise<Fleet 
 export function secondsIn(text: string): number {
   const number = Number(text);
   if (text.trim() !== "" && number >= 0 && Number.isFinite(number)) return number;
-  throw new InvalidArgumentError("It is a number of seconds.");
+  throw new InvalidArgumentError("It must be a number of seconds.");
 }
 
 /** An option parser that collects the values of a repeatable flag. */

@@ -146,12 +146,12 @@ function dayOf(typed: string, { year, month, day, weekday, relativeDay }: Parts)
   const date = `${year}-${twoDigits(month)}-${twoDigits(day ?? 1)}`;
   if (weekday === undefined || new Date(Date.UTC(Number(year), month - 1, Number(day ?? 1))).getUTCDay() === weekday)
     return date;
-  throw twoMeanings(`${typed} names another day of the week than ${date} has`, "Correct one of them.");
+  throw twoMeanings(`the day of the week in ${typed} does not match ${date}`, "Correct one of them.");
 }
 
 function zoneOf(typed: string, { zoneMinutes, ambiguousZone }: Parts): string {
   const [minutes, other] = zoneMinutes;
-  const remedy = "Write one offset in its place, such as +08:00.";
+  const remedy = "Use a single UTC offset instead, such as +08:00.";
   if (other !== undefined) throw twoMeanings(`${typed} names two time zones`, remedy);
   if (minutes !== undefined)
     return ` ${minutes < 0 ? "-" : "+"}${twoDigits(Math.floor(Math.abs(minutes) / 60))}:${twoDigits(Math.abs(minutes) % 60)}`;
@@ -160,7 +160,7 @@ function zoneOf(typed: string, { zoneMinutes, ambiguousZone }: Parts): string {
 }
 
 function twoMeanings(message: string, remedy: string): AppError {
-  return new AppError("bad-request", message, { hint: `${remedy} It is a time such as ${TIME_FORMS}.` });
+  return new AppError("bad-request", message, { hint: `${remedy} Write a time such as ${TIME_FORMS}.` });
 }
 
 function twoDigits(number: number | string): string {

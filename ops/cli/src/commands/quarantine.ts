@@ -30,17 +30,17 @@ const RETRY_TIMEOUT_MS = 120_000;
 export function addQuarantine(program: Command): void {
   const quarantine = program
     .command("quarantine")
-    .description("show, retry or discard changes that could not be applied");
+    .description("list, retry or discard replicated changes that agents could not apply");
   const scoped = (command: Command): Command =>
     withCommon(command)
-      .option("--region <region>", "of this region's agents (default: every agent)")
-      .option("--global", "of the global tier's agents");
+      .option("--region <region>", "select only this region's agents (default: all agents)")
+      .option("--global", "select only the routers");
   scoped(quarantine.command("list").description("list quarantined changes, with their agent and the reason")).action(
     list,
   );
-  scoped(quarantine.command("retry").description("try to apply a quarantined change again")).action(retry);
+  scoped(quarantine.command("retry").description("try to apply the quarantined changes again")).action(retry);
   destructive(scoped(quarantine.command("discard <origin> <version>")), { needsYes: true })
-    .description("discard a quarantined change on every agent; --yes does it")
+    .description("discard a quarantined change on every agent (requires --yes)")
     .action(discard);
 }
 
@@ -88,7 +88,7 @@ async function retry(options: QuarantineFlags): Promise<void> {
   ];
   print(options.output, answers, () => {
     const rows = answers.map(({ agent, applied, remaining }) => [agent, applied, remaining]);
-    return renderTable(["agent", "applied", "still aside"], rows);
+    return renderTable(["agent", "applied", "still quarantined"], rows);
   });
   if (answers.some(({ remaining }) => remaining > 0)) process.exitCode = EXIT.findings;
 }
@@ -111,7 +111,7 @@ async function discard(origin: string, version: string, options: DiscardFlags): 
   print(options.output, answers, () => {
     const rows = answers.map(({ agent, found, discarded }) => [
       agent,
-      found ? "aside" : "not there",
+      found ? "quarantined" : "not there",
       discarded ? "yes" : "no",
     ]);
     return renderTable(["agent", "change", "discarded"], rows);

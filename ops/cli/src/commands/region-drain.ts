@@ -20,12 +20,12 @@ type DrainFlags = CommonOptions & WaitFlags & EffectFlags;
 const LIST_TIMEOUT_MS = 60_000;
 
 export function addRegionDrain(region: Command): void {
-  const force = "also if apps run nowhere else, and without the countdown on a terminal";
+  const force = "drain even if some apps run nowhere else, and skip the countdown on a terminal";
   withEffect(recorded(withWait(withCommon(withRegion(region.command("drain"))))), force)
     .description("send a region's traffic to the other regions")
     .action(inRegion(drain));
   recorded(withCommon(withRegion(region.command("resume"))))
-    .description("give a drained region its traffic back")
+    .description("send traffic to a drained region again")
     .action(inRegion(resume));
 }
 

@@ -25,12 +25,12 @@ interface RegionUse {
 
 /** Defines `--global` as a shorthand for `--region global`, so that an action only has to read `region`. */
 export function globalOption(): Option {
-  return new Option("--global", "the global tier").implies({ region: GLOBAL });
+  return new Option("--global", "select the global tier instead of a region").implies({ region: GLOBAL });
 }
 
 /** Adds `--region`, and takes one extra argument as its value. The command's own arguments must be required, and have no parser. */
 export function withRegion(command: Command, use: RegionUse = {}): Command {
-  const { help = "the region", orGlobal = false, isOptional = false, formerPlace = 0 } = use;
+  const { help = "the region to work on", orGlobal = false, isOptional = false, formerPlace = 0 } = use;
   command.option("--region <region>", help);
   if (orGlobal) command.addOption(globalOption());
   return command.allowExcessArguments().hook("preAction", () => {
@@ -82,7 +82,9 @@ export function refuseTwoRegions(command: Command): void {
   command.hook("preAction", () => {
     const { region = GLOBAL, global } = command.opts<RegionFlags>();
     if (global === true && region !== GLOBAL)
-      throw new AppError("bad-request", `--region ${region} and --global exclude each other`, { hint: "Drop one." });
+      throw new AppError("bad-request", `--region ${region} and --global exclude each other`, {
+        hint: "Use only one of them.",
+      });
   });
 }
 

@@ -11,7 +11,7 @@ import { withRegions } from "./region-option.js";
 export function addRegionAdd(region: Command): void {
   const command = region
     .command("add")
-    .description("add a region to the fleet's directory, with its own authority, or take back its retirement");
+    .description("add a region with its own CA to the fleet directory, or bring back a retired region");
   withLocations(withDir(withRegions(command, "the new region (repeatable)"))).action(async (flags: InitFlags) =>
     (await import("./fleet-init.js")).addRegions(flags),
   );

@@ -30,14 +30,16 @@ const PROBE_TIMEOUT_MS = 2000;
 
 export function addRegionRetire(region: Command): void {
   destructive(withHostFiles(withCommon(withRegion(region.command("retire")))))
-    .description("end a stopped region: run it once for the routers' host files, and again to remove its apps")
+    .description(
+      "remove a stopped region; run it once to update the routers' join bundles, and again to remove the region's apps",
+    )
     .action(inRegion(retire));
   addRegionForget(region, "forget");
 }
 
 export function addRegionForget(parent: Command, name: string): void {
   destructive(withHostFiles(withRegion(parent.command(name, { hidden: true }))))
-    .description("write host files with which the global tier refuses a region")
+    .description("create join bundles that make the routers reject a region")
     .action(
       inRegion(async (region, flags: ForgetFlags) => {
         const { FleetDir: Directory } = await import("@patina/provisioning");
@@ -57,7 +59,10 @@ async function retire(region: string, flags: CommonOptions & ForgetFlags): Promi
   const isHeard = await (await import("@patina/restore")).answersRouters(fleet, region);
   const running = await runningIn(dir, region, fleet);
   if (running.length > 0 || isHeard === true) {
-    const who = running.length > 0 ? `${running.join(", ")} run` : "it answers the routers, though not this host";
+    const who =
+      running.length > 0
+        ? `${running.join(", ")} still running`
+        : "it responds to the routers, although this host cannot reach it";
     throw new AppError("bad-request", `region ${region} may still publish: ${who}`, {
       hint: "Nothing was changed. Stop its agents first: ops/guide/operate/regions.md#retiring-a-region.",
     });
@@ -86,9 +91,9 @@ async function runningIn(dir: FleetDir, region: string, found?: Fleet): Promise<
 async function forget(dir: FleetDir, region: string, running: readonly string[], flags: ForgetFlags): Promise<void> {
   const hosts = dir.read().machines.filter(({ cluster }) => cluster === region);
   const plan = [
-    `write host files with which the routers refuse ${region}`,
+    `write join bundles that make the routers reject ${region}`,
     `take its ${counted(hosts.length, "host")} off the list in ${dir.dir}`,
-    ...(running.length === 0 ? [] : [`cut off agents that still RUN: ${running.join(", ")}`]),
+    ...(running.length === 0 ? [] : [`cut off agents that are still RUNNING: ${running.join(", ")}`]),
   ];
   if (!(await confirmed(flags, plan))) return;
   const back = `patina region add --region ${region}`;
@@ -99,7 +104,9 @@ async function forget(dir: FleetDir, region: string, running: readonly string[],
     await (await import("./fleet-delivery.js")).handOver(dir, routers, flags);
   });
   note(
-    pc.dim(`  patina region retire --region ${region}     # when they have joined\n  ${back}        # takes this back`),
+    pc.dim(
+      `  patina region retire --region ${region}     # once the routers have joined\n  ${back}        # reverts this step`,
+    ),
   );
 }
 
@@ -114,7 +121,7 @@ async function removeApps(
   const known = (await router.call(API.listRegions)).regions.find((it) => it.region === region);
   if (known === undefined) throw new AppError("region-unknown", `there is no region ${region}`);
   const plan = [
-    `remove ${region} and its ${counted(known.apps, "app")} from the index; the routers last heard it ${seconds(known.ageMs)} ago`,
+    `remove ${region} and its ${counted(known.apps, "app")} from the index; the routers last heard from it ${seconds(known.ageMs)} ago`,
     "answer `absent` for the apps that ran only there",
   ];
   if (!(await confirmed(flags, plan))) return;
@@ -124,7 +131,7 @@ async function removeApps(
       const { code, message } = asAppError(thrown);
       if (code !== "bad-request" || !isDelivered) throw thrown;
       throw new AppError(code, message, {
-        hint: "Deliver the routers' files: `patina fleet renew --global` writes them.",
+        hint: "Install the routers' new join bundles first. `patina fleet renew --global` writes them.",
       });
     });
   print(flags.output, done, () => `${region} is retired: ${counted(done.apps, "app")} left the index\n`);

@@ -45,15 +45,22 @@ export function addRegionSplit(region: Command): void {
   const command = withRegion(region.command("split"), { help: "the workers' old region" });
   destructive(withHostFiles(withCommon(command)))
     .description(
-      "take workers and their machines to another region: run it with --worker, and again once that has joined",
+      "transfer workers and their machines to another region; run it with --worker, and again without it once the workers have joined",
     )
-    .argument("<new-region>")
-    .option("--worker <name>", "prepare this worker, and write its host file for the new region (repeatable)", collect)
-    .option("--table <table>", "the table of the machines", "machines")
-    .option("--column <column>", "its column that names the worker", "worker")
+    .argument("<new-region>", "the region that receives the workers")
+    .option(
+      "--worker <name>",
+      "prepare this worker, and create its join bundle for the new region (repeatable)",
+      collect,
+    )
+    .option("--table <table>", "the table that holds the machines", "machines")
+    .option("--column <column>", "the column that holds each machine's worker", "worker")
     .action(
       inRegion(async (from, to: string, flags: SplitFlags) => {
-        if (from === to) throw new AppError("bad-request", `${to} is the workers' old region`, { hint: "Name two." });
+        if (from === to)
+          throw new AppError("bad-request", `${to} is the workers' old region`, {
+            hint: "Specify two different regions.",
+          });
         const split = { fleet: await fleetOf(flags), from, to, flags };
         await (flags.worker === undefined ? moveAll(split) : prepare(split, flags.worker));
       }),
@@ -68,14 +75,16 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
   for (const name of workers) {
     const { drained } = await agent.call(API.getWorker, { path: { name } });
     const own = listed.filter((it) => it.name === name);
-    if (own.length > 1) throw new AppError("bad-request", `${to} has a host ${name} already`, { hint: "Remove it." });
+    if (own.length > 1)
+      throw new AppError("bad-request", `${to} has a host ${name} already`, { hint: "Remove that host first." });
     plan.push(`keep the machines of ${name} listed in ${from} for an hour after its agent has stopped`);
     plan.push(
-      own.length === 0 ? `write no host file, since ${flags.dir} does not list ${name}` : `list ${name} in ${to}`,
+      own.length === 0 ? `write no join bundle, since ${flags.dir} does not list ${name}` : `list ${name} in ${to}`,
     );
     if (flags.ssh === true && own.length > 0) plan.push(`stop the agent of ${name} over SSH, and join it to ${to}`);
     if (drained) plan.push(`${name} is drained in ${from}, and will not be in ${to}`);
-    if (own[0]?.signer === true) plan.push(`${name} is no signer in ${to}, and keeps the signers' key of ${from}`);
+    if (own[0]?.signer === true)
+      plan.push(`${name} will not be a signer in ${to}, but keeps the signers' key of ${from}`);
   }
   if (!(await confirmed(flags, plan))) return;
   for (const name of workers) await agent.call(API.awaitTransfer, { path: { name } });
@@ -199,7 +208,7 @@ async function moveOf(split: Split, source: PatinaClient, worker: string, ids: r
   if (failures.size === 0) return;
   const [id, { code, message, hint = "" }] = must([...failures][0], "a failure");
   throw new AppError(code, `${counted(failures.size, "machine")} of ${worker} did not move. ${id}: ${message}`, {
-    hint: `${hint} The same command moves the rest.`.trim(),
+    hint: `${hint} Run the command again to move the rest.`.trim(),
   });
 }
 

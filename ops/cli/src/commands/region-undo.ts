@@ -49,14 +49,18 @@ Every selected write since --to is undone, whether it was good or bad. Narrow th
 
 export function addRegionUndo(region: Command): void {
   const command = withRegion(region.command("undo"))
-    .description("take rows back to an earlier state while the region runs")
+    .description("revert rows to an earlier state while the region keeps running")
     .requiredOption("--to <time>", "a time before the mistake, a checkpoint id, or `latest`", checkpointArgument)
-    .option("--until <time>", "keep rows that were written after this time (default: now)", timeArgument)
-    .option("--table <table>", "only this table (repeatable)", collect)
-    .option("--where <sql>", "only rows that matched this condition then, or match it now", once)
-    .option("--only <what>", "only rows that were `deleted`, `changed` or `created` since (repeatable)", actionsOf)
-    .option("--handoffs", "also give rows back that have passed to another worker")
-    .option("--ignore-old-moves", "write although the region may have forgotten moves since --to");
+    .option("--until <time>", "do not revert rows that were written after this time (default: now)", timeArgument)
+    .option("--table <table>", "revert only this table (repeatable)", collect)
+    .option("--where <sql>", "revert only rows that match this SQL condition now, or matched it at --to", once)
+    .option(
+      "--only <what>",
+      "revert only rows that were `deleted`, `changed` or `created` since --to (repeatable)",
+      actionsOf,
+    )
+    .option("--handoffs", "also revert rows that have since been transferred to another worker")
+    .option("--ignore-old-moves", "continue even if the region may have forgotten machine moves made since --to");
   destructive(withCommon(withRewriting(command)), { needsYes: true })
     .addHelpText("after", HELP)
     .action(inRegion(undo));
@@ -70,7 +74,7 @@ function once(text: string, before: string | undefined): string {
 
 function actionsOf(text: string, before: readonly Action[] = []): Action[] {
   const action = UNDONE_BY.get(text);
-  if (action === undefined) throw new InvalidArgumentError("It is deleted, changed or created.");
+  if (action === undefined) throw new InvalidArgumentError("It must be deleted, changed or created.");
   return [...before, action];
 }
 

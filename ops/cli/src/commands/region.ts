@@ -45,7 +45,7 @@ interface RollbackFlags extends Flags {
   readonly to?: string;
 }
 
-const WHICH = "a checkpoint id, a time (all that was checkpointed until then), or `latest`";
+const WHICH = "a checkpoint id, `latest`, or a time, which selects everything that was checkpointed up to then";
 /** The value of `--from` that rebuilds the global index from the regions. */
 const REGIONS = "regions";
 
@@ -57,18 +57,18 @@ export function addRegion(program: Command): void {
   addRegionDrain(region);
   restoring(withRegion(region.command("restore"), { orGlobal: true }))
     .option("--source <url>", "copy the region's data from another fleet's store, without its members and tokens")
-    .option("--source-key-file <file>", "the key of that store, if it is signed or encrypted")
+    .option("--source-key-file <file>", "the key file for --source, if that store is signed or encrypted")
     .action(inRegion(restore));
   rollingBack(withRegion(region.command("rollback"), { orGlobal: true })).action(inRegion(rollback));
   destructive(withCommon(withRegion(region.command("readmit"))))
-    .description("let a region publish again that lost its disks and its checkpoints, and started over")
+    .description("let a region publish its apps again after it lost its disks and checkpoints, and started over")
     .action(inRegion(readmit));
   addRegionUndo(region);
   addRegionSplit(region);
   addRegionRetire(region);
   const global = program
     .command("global", { hidden: true })
-    .description("former spellings of `region restore --global` and `region rollback --global`");
+    .description("old names of `region restore --global` and `region rollback --global`");
   restoring(global.command("restore", { hidden: true })).action((options: RestoreFlags) =>
     restore(GLOBAL_CLUSTER, options),
   );
@@ -84,8 +84,8 @@ function restoring(command: Command): Command {
   const from = `${WHICH}. With --global, \`${REGIONS}\` builds the index from the regions`;
   return destructive(withCommon(command.description("restore a lost cluster from a checkpoint, as a new generation")))
     .requiredOption("--from <checkpoint>", from, checkpointArgument)
-    .option("--store <url>", "the fleet's checkpoint store (default: the one that its agents or its files name)")
-    .option("--replace", "restore over existing data: agents restart, and keep their old directories");
+    .option("--store <url>", "the checkpoint store to use (default: the store in the fleet's configuration)")
+    .option("--replace", "replace existing data; agents restart, and keep their old data directories");
 }
 
 function rollingBack(command: Command): Command {
@@ -110,10 +110,12 @@ async function restore(cluster: string, options: RestoreFlags): Promise<void> {
   );
   if (dryRun !== true && !result.started)
     note(
-      "No agent answers. Each one restores itself when it starts (`npm start`, or your service manager), or within a minute if it runs out of this host's reach.",
+      "No agent answers. Each one restores itself when it starts (`npm start`, or your service manager), or within a minute if it is running but unreachable from this host.",
     );
   if (dryRun !== true && !result.started && cluster !== GLOBAL_CLUSTER)
-    note("Once they run, `patina move --settle` ends the moves that came after the checkpoint.");
+    note(
+      "Once the agents are running, run `patina move --settle` to complete machine moves made after the checkpoint.",
+    );
 }
 
 async function rollback(cluster: string, options: RollbackFlags): Promise<void> {
@@ -133,7 +135,7 @@ async function readmit(region: string, options: Flags): Promise<void> {
   agentsOf(await fleetOf(options), region);
   const plan = [
     `take a checkpoint of ${region}, and restart all its agents from it as a new generation`,
-    "put aside what is written between the checkpoint and the restart",
+    "set aside any writes made between the checkpoint and the restart",
   ];
   if (!(await confirmed(options, plan))) return;
   const readmitting = { cluster: region, action: "readmit", isConfirmed: true };
@@ -179,7 +181,7 @@ async function run(
   if (dryRun === true) await planned(options, intentOf(result, fleet, "source" in options));
   if (result.routersBehind.length > 0) {
     note(
-      `These routers have not followed yet: ${result.routersBehind.join(", ")}. \`patina verify --all\` shows what they lack.`,
+      `These routers have not caught up yet: ${result.routersBehind.join(", ")}. \`patina verify --all\` shows what they lack.`,
     );
   }
   const isRunningRegion = result.started && cluster !== GLOBAL_CLUSTER;
@@ -198,8 +200,8 @@ async function run(
 function interruptedText(cluster: string, stage: "opening" | "open", generation: number): string {
   const then = `The agents of ${cluster} restart from it within a minute, and put later writes aside.`;
   return stage === "opening"
-    ? `Generation ${generation} may be open: \`patina status\` tells. If so: ${then}`
-    : `Generation ${generation} is open, and that cannot be taken back. ${then} The same command waits for them.`;
+    ? `Generation ${generation} may have started. Check with \`patina status\`. If it has: ${then}`
+    : `Generation ${generation} has started, which cannot be reverted. ${then} Run the command again to wait for them.`;
 }
 
 /** Prints the result of a rollback. In its JSON, `rows` counts the changed rows rather than all restored rows. */

@@ -64,18 +64,23 @@ export function addRegister(program: Command): void {
     "onlyPassing",
   ];
   withFlags(program.command("register"))
-    .description(
-      "register this worker's containers and services and check their health, or a Kubernetes cluster's pods",
-    )
+    .description("register and health-check this worker's containers and services, or register Kubernetes pods")
     .addOption(
       new Option(
         "--kubernetes <cluster>",
-        "follow the Services with the label patina/app, under this name; --agent may be a list",
+        "register the pods of Services labelled patina/app, under this cluster name; --agent may then list several URLs",
       ).conflicts(ofWorker),
     )
-    .option("--kubernetes-api <url>", "the API server (default: that of this pod)")
-    .option("--kubernetes-account <dir>", "the directory with its `token` and `ca.crt`", SERVICE_ACCOUNT)
-    .option("--namespace <name>", "follow only this namespace, and touch only its rows")
+    .option(
+      "--kubernetes-api <url>",
+      "the URL of the Kubernetes API server (default: taken from this pod's environment)",
+    )
+    .option(
+      "--kubernetes-account <dir>",
+      "the service account directory, which holds `token` and `ca.crt`",
+      SERVICE_ACCOUNT,
+    )
+    .option("--namespace <name>", "watch only this Kubernetes namespace, and change only its rows")
     .action(register);
 }
 
@@ -102,7 +107,9 @@ export function checkRegisterFlags(words: readonly string[]): void {
 
 function withFlags(command: Command): Command {
   return command
-    .addOption(new Option("--docker [socket]", "follow Docker or Podman").preset("/var/run/docker.sock"))
+    .addOption(
+      new Option("--docker [socket]", "register the containers of Docker or Podman").preset("/var/run/docker.sock"),
+    )
     .option("--internal", "register the containers' own addresses instead of published ports")
     .addOption(
       new Option("--network <name>", "use the containers' own addresses in this network").implies({ internal: true }),
@@ -110,29 +117,37 @@ function withFlags(command: Command): Command {
     .addOption(
       new Option(
         "--compose-names <form>",
-        "name apps SERVICE or PROJECT-SERVICE (default: service, with a warning if projects share one)",
+        "name Compose apps SERVICE or PROJECT-SERVICE (default: service, with a warning if projects share a service name)",
       ).choices(["service", "project"]),
     )
-    .option("--services <dir>", "follow the TOML, JSON and HCL files in this directory")
-    .addOption(new Option("--consul [address]", "accept Consul's registration requests").preset("127.0.0.1:8500"))
-    .option("--consul-catalog <url>", "pass all lookups to this [consul] listener (default: to this worker's agent)")
+    .option("--services <dir>", "register the services defined by the TOML, JSON and HCL files in this directory")
     .addOption(
-      new Option("--from-consul", "follow this host's running Consul agent, at CONSUL_HTTP_ADDR").conflicts([
+      new Option("--consul [address]", "accept service registrations through Consul's API at this address").preset(
+        "127.0.0.1:8500",
+      ),
+    )
+    .option("--consul-catalog <url>", "forward Consul lookups to this [consul] listener (default: this worker's agent)")
+    .addOption(
+      new Option("--from-consul", "mirror the services of this host's Consul agent, at CONSUL_HTTP_ADDR").conflicts([
         "consul",
         "consulCatalog",
         "leave",
       ]),
     )
-    .option("--only-passing", "stop a machine whose check has the status warning")
+    .option("--only-passing", "treat a health check with the status warning as failed")
     .addOption(
-      new Option("--state <dir>", "where it remembers services over a restart (default: ~/.config/patina)").env(
-        "STATE_DIRECTORY",
-      ),
+      new Option(
+        "--state <dir>",
+        "the directory in which services are saved across restarts (default: ~/.config/patina)",
+      ).env("STATE_DIRECTORY"),
     )
-    .option("--agent <url>", "this worker's agent: a URL or unix:/PATH (default: that of `patina join` or `npm start`)")
-    .option("--address <host>", "where other hosts reach this worker (default: its agent's address)")
+    .option(
+      "--agent <url>",
+      "this worker's agent, as a URL or unix:/PATH (default: the agent started by `patina join` or `npm start`)",
+    )
+    .option("--address <host>", "the address at which other hosts reach this worker (default: its agent's address)")
     .addOption(
-      new Option("--leave", "remove all registered rows of this worker, cluster or namespace, and end").conflicts([
+      new Option("--leave", "remove all registered rows of this worker, cluster or namespace, and exit").conflicts([
         "docker",
         "services",
         "consul",
@@ -192,7 +207,7 @@ async function registerCluster(name: string, flags: RegisterFlags): Promise<void
   if (region === undefined) return;
   const parts = { client, source, stateDir: flags.state ?? configDir(), say };
   if (url === undefined || stop === undefined) return leaveCluster(parts);
-  say(`registering the pods of ${name} in ${region}. The rows stay when this command ends.`);
+  say(`registering the pods of ${name} in ${region}. The rows stay when this command exits.`);
   const place = { url, accountDir: flags.kubernetesAccount, namespace };
   await keepClusterRegistered(parts, place, stop.signal).finally(() => stop.abort());
 }
@@ -201,8 +216,8 @@ function agentsIn(list: string): string[] {
   const agents = list.split(",");
   const bad = agents.find((agent) => !/^(https?:\/\/|unix:)./.test(agent));
   if (bad === undefined) return agents;
-  throw new AppError("bad-request", `--agent: "${bad}" is no URL`, {
-    hint: "Write https://HOST:PORT, and commas between several.",
+  throw new AppError("bad-request", `--agent: "${bad}" is not a URL`, {
+    hint: "Write https://HOST:PORT, and separate several URLs with commas.",
   });
 }
 
@@ -241,7 +256,7 @@ function apiServerOf({ kubernetesApi }: RegisterFlags): string {
   if (url.startsWith("https://") && URL.canParse(url)) return url;
   throw new AppError(
     "bad-request",
-    url === "" ? "this is no pod, so the API server is unknown" : `${url} is no https:// URL`,
+    url === "" ? "this command is not running in a pod, so the API server is unknown" : `${url} is not an https:// URL`,
     {
       hint: "Name it with --kubernetes-api https://HOST:PORT.",
     },

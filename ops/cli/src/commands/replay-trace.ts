@@ -43,7 +43,7 @@ export async function replayTrace(
   note("every app resolves to exactly the regions that have it");
   const { transitions, repaired, unanswered, rowsWritten } = await countRows(fleet);
   const account = `${transitions} class transitions, ${repaired} rows that an audit repaired and ${unanswered} requests without an answer`;
-  note(`told by the regions: ${account}; rows written to the global index: ${rowsWritten}`);
+  note(`reported by the regions: ${account}; rows written to the global index: ${rowsWritten}`);
   return rowsWritten <= transitions + repaired + unanswered
     ? undefined
     : `${rowsWritten} global rows were written for ${account}`;

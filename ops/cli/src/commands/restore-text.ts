@@ -20,7 +20,7 @@ export function intentOf(plan: RestorePlan, fleet: Fleet, isCopy: boolean): stri
   const silent = agentsOfCluster(fleet, cluster).filter(({ api }) => !running.includes(api));
   if (silent.length > 0 && entranceOf(fleet) !== undefined)
     restart.push(
-      `restart ${counted(silent.length, "agent")} that this host cannot reach and that may RUN, and revert later writes there`,
+      `restart ${counted(silent.length, "agent")} that this host cannot reach and that may be RUNNING, and revert later writes there`,
     );
   const schemas = (plan.schemaFiles ?? []).map(({ severity, agents, text }) => `${severity} for ${agents}: ${text}`);
   if (checkpoint === null)
@@ -44,7 +44,7 @@ function ownTablesText({ ownTables }: RestorePlan): string[] {
   const { kept, lost, damage } = ownTables;
   return [
     Object.keys(kept).length === 0
-      ? "keep no table of your own: no router that answers and no intact checkpoint has a copy of one"
+      ? "keep none of your own tables, because no reachable router and no intact checkpoint has a copy"
       : `keep your own tables, with these rows: ${countsText(kept)}`,
     ...(Object.keys(kept).length === 0
       ? []
@@ -69,8 +69,8 @@ function rowsText(counts: Readonly<Record<string, number>>): string {
 
 /** The result of a run that found that the agents had already completed an earlier, interrupted restore. */
 function followedText({ cluster, generation }: RestoredCluster): string {
-  return `This run has taken nothing back: ${cluster} was already in generation ${generation}, which an interrupted run had opened.
-Writes since then stay. To take those back too, run the command once more.\n`;
+  return `This run has reverted nothing: ${cluster} was already in generation ${generation}, which an interrupted run had started.
+Writes since then are kept. To revert them too, run the command once more.\n`;
 }
 
 /** Returns the text that a dry run prints after the plan. */
@@ -117,7 +117,7 @@ export function rolledBackText(result: RestoredCluster, took: string): string {
     ["agent", "state"],
     result.agents.map(({ agent, state }) => [agent, state]),
   );
-  return `${resetText(result)}${result.cluster} is generation ${result.generation} after ${took}\n${agents}`;
+  return `${resetText(result)}${result.cluster} started generation ${result.generation} after ${took}\n${agents}`;
 }
 
 function countsText(counts: Readonly<Record<string, number>>): string {
@@ -130,10 +130,13 @@ function remarks({ cluster, merged, damaged, takenAt }: RestoredCluster): string
   const missing =
     names === ""
       ? ""
-      : `newer checkpoints are damaged (${names}): all writes since ${takenAt ?? ""} are missing, also revocations: check \`patina token list ${clusterFlag(cluster)}\`\n`;
+      : `newer checkpoints are damaged (${names}): all writes since ${takenAt ?? ""} are missing, including revocations. Check \`patina token list ${clusterFlag(cluster)}\`\n`;
   return (
     merged
-      .map((id) => `merged with ${id}, which has further writes; these are kept, even where counted as changing\n`)
+      .map(
+        (id) =>
+          `merged with ${id}, which has further writes; those writes are kept, even if their rows are counted as changed\n`,
+      )
       .join("") + missing
   );
 }

@@ -28,25 +28,25 @@ type Flags = ClusterOptions & DestructiveFlags;
 const SERIAL = /^[0-9a-f:]{16,60}$/i;
 
 export function addRevoke(program: Command): void {
-  const revoke = program.command("revoke").description("end a token or a person's certificate for good");
+  const revoke = program.command("revoke").description("permanently revoke a token or a client certificate");
   const revoking = (command: Command): Command => destructive(withCluster(command));
-  revoking(revoke.command("token").description("revoke a token of the API, or a token for joining"))
-    .argument("<id>", "its id, or the token itself")
-    .option("--join", "the id is that of a token for joining that `patina token list` lacks")
+  revoking(revoke.command("token").description("revoke an API token or a join token"))
+    .argument("<id>", "the token's id, or the token itself")
+    .option("--join", "treat the id as a join token's, even if `patina token list` does not show it")
     .addOption(
       new Option(
         "--keep-issued",
-        "the tokens that it made stay valid, as when a program replaces its own token",
+        "keep the tokens that were created with this token, for example when a client replaces its own token",
       ).conflicts("join"),
     )
     .action(token);
-  revoking(revoke.command("certificate").description("revoke a certificate of `patina tls client`"))
-    .argument("<certificate>", "its file, or its serial number")
-    .option("--keep-issued", "the tokens that it made stay valid, and count as yours")
-    .option("--keep <ids>", "the same for only these tokens, with commas")
+  revoking(revoke.command("certificate").description("revoke a client certificate from `patina tls client`"))
+    .argument("<certificate>", "the certificate's file or serial number")
+    .option("--keep-issued", "keep the tokens that were created with this certificate, with you as their issuer")
+    .option("--keep <ids>", "like --keep-issued, but keep only these tokens (comma-separated)")
     .action(certificate);
   revoking(revoke.command("host", { hidden: true }).description("shut a host out of gossip, publishing and the API"))
-    .argument("<host>", "its worker's name, its address, its node id, or the first digits of that")
+    .argument("<host>", "the host's worker name, address or node id, or a prefix of that id")
     .action(host);
   withCluster(revoke.command("list").description("list the revoked credentials")).action(list);
 }
@@ -82,7 +82,7 @@ async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<v
   const { tokens, join_tokens: joins = [] } = await client.call(API.listTokens);
   if ([...tokens, ...joins].some((it) => it.id === id || it.issuers?.includes(tokenId(id)) === true)) return;
   throw new AppError("row-absent", `${cluster} has no token ${id.slice(0, 16)}`, {
-    hint: `\`patina token list ${clusterFlag(cluster)}\` shows its tokens. For the id of a token for joining, add --join.`,
+    hint: `\`patina token list ${clusterFlag(cluster)}\` shows its tokens. For the id of a join token, add --join.`,
   });
 }
 
@@ -98,18 +98,18 @@ async function certificate(given: string, options: Flags & KeepFlags): Promise<v
   const issued = await tokensEndingWith(fleet, cluster, ids);
   const kept = chosenToKeep(issued, options);
   const earlier = serials.length === 1 ? "" : `, with the ${serials.length - 1} that it replaced,`;
-  const plan = [`revoke certificate ${serial}${earlier} in ${cluster} for good`, ...issuedLines(issued, kept)];
+  const plan = [`revoke certificate ${serial}${earlier} in ${cluster} permanently`, ...issuedLines(issued, kept)];
   if (!(await confirmed(options, plan))) return;
   const keep = await takeOver(fleet, cluster, ids, kept);
   for (const id of ids) ended.push(...((await revokeCredential(fleet, cluster, id, keep)).tokens ?? []));
   const answer = { revoked: certificateId(serial), replaced: serials.slice(0, -1), tokens: ended, kept };
   print(options.output, answer, () => revokedText(`certificate ${serial}${earlier}`, answer));
   if (isSerial && ended.length + kept.length === 0)
-    note("Agents keep no list of certificates, so they cannot check this number: do so yourself.");
+    note("Agents keep no list of certificates, so they cannot check this serial number. Make sure that it is correct.");
   const own = certificateFor(fleet, cluster, process.env);
   if (own !== undefined && certificateId(new X509Certificate(own.certificate).serialNumber) === answer.revoked)
     note(
-      `This command used that certificate. \`patina tls client --ca DIR --out DIR --name NAME --right operate\` makes you another for ${cluster}.`,
+      `This command used that certificate. \`patina tls client --ca DIR --out DIR --name NAME --right operate\` issues a new one for ${cluster}.`,
     );
 }
 
@@ -117,7 +117,7 @@ async function serialIn(path: string, cluster: string): Promise<string> {
   const shown = await showFile(path, systemNow().wallMs);
   const [first] = "certificates" in shown ? shown.certificates : [];
   if (first?.client !== undefined && first.cluster === cluster) return first.serial;
-  throw new AppError("bad-request", `${path} is no certificate of a client of ${cluster}`, {
+  throw new AppError("bad-request", `${path} is not a client certificate for ${cluster}`, {
     hint: `\`patina tls show ${shellWord(path)}\` describes it. For a member's certificate, use \`patina workers remove NAME ${clusterFlag(cluster)} --revoke\`.`,
   });
 }
@@ -125,7 +125,7 @@ async function serialIn(path: string, cluster: string): Promise<string> {
 async function host(given: string, options: Flags): Promise<void> {
   const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
   const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
-  if (!(await confirmed(options, [`shut ${given} (node ${node}) out of the fleet for good`]))) return;
+  if (!(await confirmed(options, [`shut ${given} (node ${node}) out of the fleet permanently`]))) return;
   const namesakes = await Namesakes.at(fleet.regions[cluster]?.filter((it) => it.api !== api) ?? []);
   const answer = await revokeHost(fleet, cluster, node, api);
   print(options.output, answer, () => revokedText(`host ${given} (node ${node})`, answer));
@@ -134,7 +134,7 @@ async function host(given: string, options: Flags): Promise<void> {
       ? `patina workers remove ${node.slice(0, 8)} --global`
       : (namesakes.removal(node, cluster) ?? `patina workers remove ${worker} --region ${cluster}`);
   note(
-    `Its peers will soon take it for dead. Then run: ${next}. If it is in other hands, see ops/guide/operate/keys.md.`,
+    `Its peers will soon declare it dead. Then run: ${next}. If the host is compromised, see ops/guide/operate/keys.md.`,
   );
 }
 

@@ -95,7 +95,7 @@ async function tellEach(agents: readonly FleetAgent[], request: Request, until: 
       if (code === "row-absent") return; // Gossip has removed the token there already.
       // If the command has revoked its own credential, this rejection shows that the agent already has the revocation.
       if (code === "credential-refused" && message.includes("revoked")) return;
-      note(`${name} may accept it ${until}: ${messageOf(thrown)}`);
+      note(`${name} may accept the credential ${until}: ${messageOf(thrown)}`);
     });
   });
 }
@@ -132,10 +132,10 @@ export async function findHost(
   if (node !== undefined && nodes.length === 1)
     return { node, api: apis.get(node), worker: workers.find((it) => it.node === node)?.worker };
   if (node !== undefined)
-    throw new AppError("bad-request", `${given} stands for the nodes ${nodes.map(withState).join(", ")}`, {
+    throw new AppError("bad-request", `${given} matches the nodes ${nodes.map(withState).join(", ")}`, {
       hint: "Name one of them.",
     });
   throw new AppError("member-unknown", `${cluster} has no host ${given}`, {
-    hint: "`patina members` lists them. A host that is no member any more needs its whole node id, or with --revoke its name in the fleet's directory.",
+    hint: "`patina members` lists the hosts. For a host that is no longer a member, give its full node id or, with --revoke, its name in the fleet directory.",
   });
 }

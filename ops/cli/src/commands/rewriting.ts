@@ -37,15 +37,15 @@ const MEANINGS: Readonly<Record<Outcome, string>> = {
 export function withRewriting(command: Command): Command {
   const absent = new Option(
     "--absent-owners <how>",
-    "if a row's owner is down or gone: write nothing, skip its rows, or write for it",
+    "what to do if a row's owner is down or gone: write nothing (refuse), skip its rows, or write them through another agent (stand-in)",
   );
   return command
     .addOption(absent.choices(ABSENT_OWNERS).default("refuse"))
-    .option("--show <rows>", "how many rows to show of each table and outcome", rowsOf, SHOWN);
+    .option("--show <rows>", "the maximum number of rows to show per table and outcome", rowsOf, SHOWN);
 }
 
 function rowsOf(text: string): number {
-  if (!/^\d{1,9}$/.test(text)) throw new InvalidArgumentError("It is a number of rows, such as 100.");
+  if (!/^\d{1,9}$/.test(text)) throw new InvalidArgumentError("It must be a number of rows, such as 100.");
   return Number(text);
 }
 
@@ -55,7 +55,7 @@ export function rewriteOptions(flags: RewriteFlags & DestructiveFlags, event: Re
     const written = counts.filter(({ outcome }) => ["insert", "update", "delete"].includes(outcome));
     const plan = written.map(({ outcome, rows, table }) => `${outcome} ${counted(rows, "row")} of ${table}`);
     if (!(await planned(flags, plan.length === 0 ? ["write no row"] : plan))) return;
-    await event.begin("The rows that are written stay so. The same command writes the rest.");
+    await event.begin("The rows that were already written are kept. Run the command again to write the rest.");
   };
   const say = (message: string): void => note(pc.dim(message));
   let saidAtMs = -Infinity;

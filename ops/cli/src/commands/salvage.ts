@@ -45,28 +45,31 @@ interface RegionFlags extends SalvageFlags {
   readonly region: string;
 }
 
-const REGION = ["--region <region>", "the region"] as const;
+const REGION = ["--region <region>", "the region whose saved rows to use"] as const;
 
 const HELP = `
-Without files, the agents of --region are asked for theirs. Of a row that is in several files, the latest state counts.
-A writer is a worker's name, a node's id, or the first digits of one.`;
+If you give no files, the command fetches them from the agents of --region. If a row is in several files, its latest state is used.
+A writer is a worker name, a node id, or a prefix of a node id.`;
 
 export function addSalvage(program: Command): void {
   const salvage = program
     .command("salvage")
-    .description("recover rows that a rollback removed, or that an agent put aside");
-  filtered(salvage.command("list").description("count the salvaged rows by table and writer"))
+    .description("recover rows that agents saved before a rollback or restore removed them");
+  filtered(salvage.command("list").description("count the saved rows by table and writer"))
     .option(...REGION)
     .addOption(globalOption())
     .action(list);
   destructive(withRewriting(filtered(salvage.command("replay"))))
-    .description("write salvaged rows again, unless they have a newer write")
+    .description("write saved rows back to the cluster, except those that have changed since")
     .requiredOption(...REGION)
     .addOption(globalOption())
-    .option("--ignore-old-moves", "write although the region may have forgotten moves since the rows were written")
+    .option(
+      "--ignore-old-moves",
+      "continue even if the region may have forgotten machine moves made since the rows were written",
+    )
     .action(replay);
   recorded(atAgents(salvage.command("dismiss")))
-    .description("stop reporting the salvaged rows; their files stay on the hosts")
+    .description("stop reporting saved rows, without deleting their files from the hosts")
     .requiredOption(...REGION)
     .addOption(globalOption())
     .action(dismiss);
@@ -76,24 +79,24 @@ function atAgents(command: Command): Command {
   return withCommon(command)
     .option(
       "--rollback <generation>",
-      "the rows that were taken back when this generation began (repeatable)",
+      "select the rows removed by the rollback that started this generation (repeatable)",
       generationsOf,
     )
-    .option("--agent <name>", "only the files of this agent");
+    .option("--agent <name>", "use only this agent's files");
 }
 
 function filtered(command: Command): Command {
   return atAgents(command.argument("[file...]"))
-    .option("--table <table>", "only rows of this table (repeatable)", collect)
-    .option("--origin <writer>", "only rows of this writer (repeatable)", collect)
-    .option("--except-origin <writer>", "skip rows of this writer (repeatable)", collect)
-    .option("--since <time>", "only rows written at this time or later", timeArgument)
-    .option("--until <time>", "only rows written before this time", timeArgument)
+    .option("--table <table>", "select only rows of this table (repeatable)", collect)
+    .option("--origin <writer>", "select only rows from this writer (repeatable)", collect)
+    .option("--except-origin <writer>", "skip rows from this writer (repeatable)", collect)
+    .option("--since <time>", "select only rows written at or after this time", timeArgument)
+    .option("--until <time>", "select only rows written before this time", timeArgument)
     .addHelpText("after", HELP);
 }
 
 function generationsOf(text: string, before: readonly number[] = []): number[] {
-  if (!/^\d+$/.test(text)) throw new InvalidArgumentError("It is the number of a generation, such as 2.");
+  if (!/^\d+$/.test(text)) throw new InvalidArgumentError("It must be the number of a generation, such as 2.");
   return [...before, Number(text)];
 }
 
@@ -110,7 +113,7 @@ async function list(files: readonly string[], flags: SalvageFlags): Promise<void
   const filter = new RowFilter(flags, workers);
   const counts = (await countSalvage(sources, filter)).map((it) => ({ ...it, worker: workers.get(it.node) }));
   for (const writer of filter.unknownWriters)
-    note(`${writer} wrote none of these rows. Names of workers need --region.`);
+    note(`${writer} wrote none of these rows. To select a writer by worker name, add --region.`);
   print(flags.output, counts, () =>
     renderTable(
       ["table", "written by", "rows", "of which deletions", "worker"],
@@ -145,18 +148,20 @@ async function replay(
   } catch (thrown) {
     // The replay itself has succeeded. A user who has only the `write` permission cannot dismiss files.
     note(
-      `The agents go on reporting these files until \`patina salvage dismiss --region ${region}\`: ${messageOf(thrown)}`,
+      `The agents will keep reporting these files until you run \`patina salvage dismiss --region ${region}\`: ${messageOf(thrown)}`,
     );
   }
   if (finished.length < sources.length)
-    note(`Files with rows that were left out are reported until \`patina salvage dismiss --region ${region}\`.`);
+    note(
+      `Files with rows that were left out are reported until you run \`patina salvage dismiss --region ${region}\`.`,
+    );
 }
 
 async function dismiss(flags: RegionFlags): Promise<void> {
   const fleet = await fleetOf(flags);
   const files = await selectedFiles(fleet, flags);
   const event = new ReportedEvent(fleet, flags.region, "dismiss", counted(files.length, "salvage file"));
-  if (files.length > 0) await event.begin("The same command dismisses the rest.");
+  if (files.length > 0) await event.begin("Run the command again to dismiss the remaining files.");
   await event.around(async () => {
     for (const file of files) await dismissFile(file);
   });
@@ -172,7 +177,7 @@ async function sourcesOf(
 ): Promise<{ sources: readonly Source[]; workers: Map<string, string> }> {
   if (files.length > 0 && (flags.rollback ?? flags.agent) !== undefined)
     throw new AppError("bad-request", "--rollback and --agent select the agents' files", {
-      hint: "Leave out them, or the files.",
+      hint: "Use either these options or local files, but not both.",
     });
   const client = await findAgent(agentsOfCluster(fleet, flags.region), flags.region);
   const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
@@ -196,7 +201,7 @@ async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFl
   if (silent.length > 0) process.exitCode = EXIT.unreachable;
   for (const other of new Set(files.map((file) => file.rollback))) {
     if (other !== null && rollback?.includes(other) !== true)
-      note(`Rows that a rollback took back are left out: select them with --rollback ${other}.`);
+      note(`Rows that a rollback removed are left out: select them with --rollback ${other}.`);
   }
   for (const named of rollback ?? []) {
     if (!files.some((file) => file.rollback === named)) note(`No agent has rows for --rollback ${named}.`);

@@ -30,7 +30,7 @@ const DECLARED: Readonly<Record<string, string>> = {
 
 export function addSchemaTypes(schema: Command): void {
   withCommon(schema.command("types", { hidden: true }).description("print the tables as a TypeScript type"))
-    .requiredOption("--region <region>", "of this region")
+    .requiredOption("--region <region>", "the region whose tables to print")
     .action(async (options: CommonOptions & { readonly region: string }) => {
       await printTypes(await findRegionAgent(await fleetOf(options), options.region));
     });

@@ -44,7 +44,7 @@ export function addSchema(program: Command): void {
   addSchemaTypes(schema);
   withCluster(schema.command("show").description("show the schema, and the version each agent has"))
     .option("--types", "print a region's tables as a TypeScript type instead")
-    .addOption(new Option("--sql", "print only the schema's SQL, as a schema file has it").conflicts("types"))
+    .addOption(new Option("--sql", "print only the SQL, in the format of a schema file").conflicts("types"))
     .action(show);
   withCluster(
     schema.command("plan", { hidden: true }).description("show what schema files would change").argument("<files...>"),
@@ -55,7 +55,11 @@ export function addSchema(program: Command): void {
     withCluster(schema.command("apply").description("apply schema files to the whole cluster").argument("<files...>")),
   )
     .option("--dry-run", "show what the files would change, and change nothing")
-    .option("--ignore <names>", "hide these tables and table.columns everywhere; their data is kept", joined)
+    .option(
+      "--ignore <names>",
+      "hide these tables and table.columns (comma-separated) on all agents, but keep their data",
+      joined,
+    )
     .option("--wait <seconds>", "how long to wait until all agents have the schema", "30")
     .action(apply);
   destructive(
@@ -79,14 +83,18 @@ async function drop(names: readonly string[], options: SchemaFlags): Promise<voi
     if (versions.has(undefined) && entranceOf(fleet) !== undefined)
       throw new AppError(
         "agent-unreachable",
-        `this host cannot reach all agents of ${name}, and each must have hidden it`,
+        `this host cannot reach all agents of ${name}, and each must have hidden the table or column`,
         {
           hint: "Run this command inside the fleet's network.",
         },
       );
-    throw new AppError("not-ready", `some agents of ${name} have not applied the schema that hides it`, {
-      hint: `See \`patina schema show ${clusterFlag(name)}\`; start the agents that are down, or evict them.`,
-    });
+    throw new AppError(
+      "not-ready",
+      `some agents of ${name} have not applied the schema that hides the table or column`,
+      {
+        hint: `See \`patina schema show ${clusterFlag(name)}\`; start the agents that are down, or evict them.`,
+      },
+    );
   }
   const client = await findAgent(agents, name);
   if (
@@ -184,7 +192,7 @@ async function waitForAll(
       "schema-conflict",
       `another schema was applied as version ${version} at the same time, and replaced this one`,
       {
-        hint: `${other.agent} has it: look with \`patina schema show --region REGION\`, update the file, and apply it again.`,
+        hint: `${other.agent} has the other schema. Review it with \`patina schema show --region REGION\`, update the file, and apply it again.`,
       },
     );
   }, timeoutMs);

@@ -39,28 +39,32 @@ interface RegionRows {
   readonly rows: readonly unknown[][];
 }
 
-const SQL_HELP = "one statement; from standard input if it is left out or -";
+const SQL_HELP = "one SQL statement; omit it or pass - to read standard input";
 
 export function addSql(program: Command): void {
   withCommon(
     program
       .command("query")
-      .description("run one SELECT in one region, in an app's regions, or in all")
+      .description("run a SELECT in one region, in an app's regions, or in all regions")
       .argument("[sql]", SQL_HELP),
   )
-    .option("--region <region>", "in this region")
-    .option("--app <app>", "in the regions that have this app")
-    .option("--all", "in every region (the default)")
-    .option("--global", "in the global tier")
-    .option("-p, --param <value>", "a positional parameter; repeat for more", collect)
+    .option("--region <region>", "query this region")
+    .option("--app <app>", "query the regions that have this app")
+    .option("--all", "query every region (the default)")
+    .option("--global", "query the global tier")
+    .option("-p, --param <value>", "the value for a ? placeholder (repeatable)", collect)
     .action(query);
-  recorded(withCommon(program.command("exec").description("run one write in a region").argument("[sql]", SQL_HELP)))
-    .requiredOption("--region <region>", "in this region")
+  recorded(
+    withCommon(
+      program.command("exec").description("run an INSERT, UPDATE or DELETE in a region").argument("[sql]", SQL_HELP),
+    ),
+  )
+    .requiredOption("--region <region>", "the region to write to")
     .option(
       "--worker <name>",
-      "at this worker's agent, which alone may change its rows (default: that of --addr, or any)",
+      "write through this worker's agent, which is required for rows that it owns (default: the agent at --addr, or any)",
     )
-    .option("-p, --param <value>", "a positional parameter; repeat for more", collect)
+    .option("-p, --param <value>", "the value for a ? placeholder (repeatable)", collect)
     .action(exec);
 }
 
@@ -113,7 +117,7 @@ async function throughRouter(router: PatinaClient, region: string, body: unknown
     if (missing === undefined) return found;
     throw new AppError("region-unreachable", missing.reason);
   }
-  throw new AppError("agent-unreachable", `${router.url} broke off in the middle of its answer`);
+  throw new AppError("agent-unreachable", `${router.url} ended its response before the last row`);
 }
 
 /** One line of a router's streamed response. `eoq` marks the end of the query. */
@@ -174,8 +178,8 @@ export async function writerOf({ region, worker, ...options }: ExecFlags): Promi
   }
   const own = agents.filter(({ name }) => name === worker);
   if (own.length > 0) return findAgent(own, `the worker ${worker}`);
-  throw new AppError("bad-request", `${region} has no agent of a worker ${worker}`, {
-    hint: `\`patina workers list --region ${region}\` has the names.`,
+  throw new AppError("bad-request", `${region} has no agent for the worker ${worker}`, {
+    hint: `\`patina workers list --region ${region}\` lists the workers.`,
   });
 }
 

@@ -37,7 +37,7 @@ const OLD_ROUTER = { region: "this fleet", reason: "the router that answered run
 const INDENT = " ".repeat("warning  ".length);
 
 export function addStatus(program: Command): void {
-  const failOn = new Option("--fail-on <severity>", "exit with 7 for findings of this severity or a higher one");
+  const failOn = new Option("--fail-on <severity>", "exit with status 7 if a finding has at least this severity");
   withCommon(program.command("status").description("show the state of the whole fleet, and what needs attention"))
     .addOption(failOn.choices(SEVERITIES).default("problem"))
     .action(status);

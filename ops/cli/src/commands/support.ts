@@ -23,10 +23,12 @@ const OF_ROUTERS = ["/v1/regions", "/v1/switches", "/v1/index"];
 
 export function addSupport(program: Command): void {
   withCommon(
-    program.command("support").description("write the state of all agents to a file, without rows and secrets"),
+    program
+      .command("support")
+      .description("collect the state of all agents in a file for a bug report, without rows or secrets"),
   )
-    .option("--region <region>", "only this region and the global tier")
-    .option("--out <file>", "a new file", "patina-support.json.gz")
+    .option("--region <region>", "include only this region and the global tier")
+    .option("--out <file>", "the file to write, which must not exist yet", "patina-support.json.gz")
     .action(support);
 }
 
@@ -52,7 +54,7 @@ async function support(options: CommonOptions & { readonly region?: string; read
       hint: "Name a new file with --out.",
     });
   }
-  const text = `${options.out} describes ${counted(agents.length, "agent")}. It has addresses, names and the schema: read it with zless.\n`;
+  const text = `${options.out} describes ${counted(agents.length, "agent")}. It contains addresses, names and the schema. You can review it with zless.\n`;
   print(options.output, { file: options.out, agents: agents.length }, () => text);
 }
 

@@ -19,10 +19,10 @@ type Kind = keyof typeof KINDS;
 
 export function addSwitch(program: Command): void {
   const command: Command = recorded(withCommon(program.command("switch")))
-    .description("switch features of the routers off and on; without arguments, show what is off")
-    .addArgument(new Argument("[state]").choices(["off", "on", "list"]))
-    .addArgument(new Argument("[kind]", "what kind of thing").choices(Object.keys(KINDS)))
-    .argument("[name]", "a table, a region or origin, or a feature (hedge, kept, probe, query, watch, dns)")
+    .description("switch a router feature or data source off or on; without arguments, show what is off")
+    .addArgument(new Argument("[state]", "the new state, or `list` to show what is off").choices(["off", "on", "list"]))
+    .addArgument(new Argument("[kind]", "what to switch").choices(Object.keys(KINDS)))
+    .argument("[name]", "the name of the table, region, origin or feature (hedge, kept, probe, query, watch, dns)")
     .action(
       async (state: State | undefined, kind: Kind | undefined, name: string | undefined, options: CommonOptions) => {
         if (state === undefined || state === "list") return list(options);

@@ -25,10 +25,15 @@ interface Flags extends CommonOptions {
 const KINDS = { operation: "operations", region: "regions' outages", worker: "workers' outages", app: "apps' changes" };
 
 export function addTimeline(program: Command): void {
-  withCommon(program.command("timeline").description("show what has changed: operations, outages and apps"))
-    .option("--since <time>", TIME_HELP, timeParameter, "1h")
-    .option("--region <region>", "ask only this region, without a router")
-    .option("--limit <count>", "entries to show of each kind", limitUpTo(TIMELINE_PAGE.max), TIMELINE_PAGE.usual)
+  withCommon(program.command("timeline").description("show recent operations, outages and app changes in one list"))
+    .option("--since <time>", `show entries since ${TIME_HELP}`, timeParameter, "1h")
+    .option("--region <region>", "query only this region, bypassing the routers")
+    .option(
+      "--limit <count>",
+      "the maximum number of entries of each kind",
+      limitUpTo(TIMELINE_PAGE.max),
+      TIMELINE_PAGE.usual,
+    )
     .action(timeline);
 }
 

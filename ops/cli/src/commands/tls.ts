@@ -48,38 +48,49 @@ const DAYS_MAX = 36_500;
 const CLIENT_DAYS = 90;
 
 export function addTls(program: Command): void {
-  const tls = program.command("tls").description("create and inspect the members' certificates and keys");
+  const tls = program.command("tls").description("create and inspect certificates and keys by hand");
   const ca: Command = tls
     .command("ca")
     .description("create a cluster's certificate authority and keyring")
-    .argument("<dir>", "the authority's directory: keep it off the members' hosts")
-    .requiredOption("--region <region>", "the region of its certificates")
+    .argument("<dir>", "the directory for the CA; keep it off the agents' hosts")
+    .requiredOption("--region <region>", "the region for which the CA issues certificates")
     .addOption(globalOption())
     .addOption(new Option("--cluster <name>", "the former name of --region").hideHelp())
     .on("option:cluster", (name: string) => ca.parseOptions(["--region", name]))
-    .option("--days <days>", "how long it is valid", String(AUTHORITY_DAYS))
-    .option("--replace", "replace the existing authority; members trust both")
+    .option("--days <days>", "how long the CA is valid", String(AUTHORITY_DAYS))
+    .option("--replace", "replace the existing CA; the new ca.crt trusts both")
     .action(makeAuthority);
   tls
     .command("issue")
     .description("issue a member's certificate and key files")
-    .requiredOption("--ca <dir>", "the authority's directory")
+    .requiredOption("--ca <dir>", "the CA's directory")
     .requiredOption("--out <dir>", "the directory for the member's files")
-    .addOption(new Option("--role <role>", "of which tier").choices(["regional", "global"]).default("regional"))
-    .option("--node <id>", "for this node (default: a new id, which an empty data directory adopts)")
-    .option("--node-dir <dir>", "for the node with this data directory")
-    .option("--host <name...>", "names and addresses of its host, for HTTPS; --renew keeps the present ones")
-    .option("--days <days>", "how long it is valid, at most as long as the authority", String(MEMBER_DAYS))
+    .addOption(new Option("--role <role>", "the member's tier").choices(["regional", "global"]).default("regional"))
+    .option(
+      "--node <id>",
+      "the member's node id (default: a new id, which an agent with an empty data directory adopts)",
+    )
+    .option("--node-dir <dir>", "take the node id from this data directory")
+    .option(
+      "--host <name...>",
+      "the host's DNS names and IP addresses, for HTTPS; --renew keeps the current ones by default",
+    )
+    .option("--days <days>", "how long the certificate is valid; it never outlasts the CA", String(MEMBER_DAYS))
     .option("--renew", "renew the certificate of the member in --out")
     .action(issue);
   tls
     .command("client")
     .description("issue a certificate for a person or program that calls the HTTP API")
-    .requiredOption("--ca <dir>", "the authority's directory")
-    .requiredOption("--out <dir>", "the person's directory, for PATINA_IDENTITY; it can have a certificate per cluster")
-    .requiredOption("--name <name>", "who will use it, for the log")
-    .addOption(new Option("--right <right>", "what it allows").choices(LEVELS).makeOptionMandatory())
-    .option("--days <days>", "how long it is valid, unless it is revoked", String(CLIENT_DAYS))
+    .requiredOption("--ca <dir>", "the CA's directory")
+    .requiredOption(
+      "--out <dir>",
+      "the directory to write to, for use as PATINA_IDENTITY; it can hold one certificate per cluster",
+    )
+    .requiredOption("--name <name>", "the holder's name, which appears in logs")
+    .addOption(
+      new Option("--right <right>", "the permission that the certificate grants").choices(LEVELS).makeOptionMandatory(),
+    )
+    .option("--days <days>", "how long the certificate is valid", String(CLIENT_DAYS))
     .action(client);
   tls
     .command("show")
@@ -89,9 +100,15 @@ export function addTls(program: Command): void {
     .action(show);
   tls
     .command("rotate")
-    .description("replace the key that encrypts datagrams: finish each step on every member before the next")
-    .addArgument(new Argument("<step>").choices(["install", "use", "remove"]))
-    .argument("<keyring>", "the authority's keyring.json; copy it to every member after each step")
+    .description("rotate the key that encrypts gossip datagrams; complete each step on every member before the next")
+    .addArgument(
+      new Argument("<step>", "add a new key, start using it, or remove the old keys").choices([
+        "install",
+        "use",
+        "remove",
+      ]),
+    )
+    .argument("<keyring>", "the CA's keyring.json; copy it to every member after each step")
     .action(rotate);
 }
 
@@ -103,10 +120,10 @@ async function makeAuthority(
     throw new AppError("bad-request", `${cluster}: a region's name must be lower-case letters, digits and dashes`);
   }
   const made = await createAuthorityDir(dir, { cluster, days: daysOf(days), replace: replace === true });
-  note(`${dir} is the authority of ${pc.bold(cluster)}: anyone with ca.key can create members`);
+  note(`${dir} holds the CA of ${pc.bold(cluster)}: anyone with ca.key can create members`);
   if (made.takesOver)
     note(
-      "Before you renew any member, copy ca.crt, which trusts the old one too, to every member. For a region, also copy it to borders.authorities of every global agent.",
+      "Before you renew any member, copy ca.crt, which trusts the old CA too, to every member. For a region, also copy it to borders.authorities of every router.",
     );
   note(pc.dim(`  patina tls issue --ca ${dir} --out DIR`));
 }
@@ -154,7 +171,7 @@ async function issue({ ca, out, role, node, nodeDir, days, host: hosts, renew }:
   note(`${out} is ${pc.bold(memberUri(member))}`);
   if (member.isCutShort && daysOf(days) !== MEMBER_DAYS) {
     note(
-      `It is good until ${new Date(member.untilMs).toISOString()}, when its authority ends: see patina tls ca --replace`,
+      `The certificate is valid only until ${new Date(member.untilMs).toISOString()}, when its CA expires: see patina tls ca --replace`,
     );
   }
   note(pc.dim(`  [gossip]\n  keyring = "${paths.keyring}"\n`));
@@ -201,7 +218,7 @@ async function rotate(step: string, file: string): Promise<void> {
   const next = STEPS[step]?.(ring) ?? ring;
   writeSecret(file, formatKeyring(next));
   const epochs = next.keys.map(({ epoch }) => epoch).join(", ");
-  note(`${file} seals with epoch ${next.primary} and accepts ${epochs}`);
+  note(`${file} encrypts with epoch ${next.primary} and accepts ${epochs}`);
   note(pc.dim(`  Copy it to every member, and wait until patina_key_epoch says ${newestEpoch(next)} at all of them.`));
 }
 

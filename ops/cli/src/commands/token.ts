@@ -34,28 +34,37 @@ interface CreateOptions extends ClusterOptions {
 export function addToken(program: Command): void {
   const token = program.command("token").description("create, list and extend tokens for the HTTP API");
   recorded(withCluster(token.command("create").description("create a token, and print it once")))
-    .addOption(new Option("--right <right>", "what it allows").choices(LEVELS).makeOptionMandatory())
-    .option("--apps <patterns>", "only these apps, and no SQL: 'shop-*,web'")
-    .option("--expires <time>", "how long it is valid: 12h, 90d", "90d")
-    .option("--name <name>", "who will use it, for lists and the log", "")
+    .addOption(
+      new Option("--right <right>", "the permission that the token grants").choices(LEVELS).makeOptionMandatory(),
+    )
+    .option("--apps <patterns>", "restrict the token to these apps, such as 'shop-*,web'; it then cannot run SQL")
+    .option("--expires <time>", "how long the token is valid, such as 12h or 90d", "90d")
+    .option("--name <name>", "the holder's name, which appears in token lists and logs", "")
     .action(create);
   withCluster(token.command("list").description("list the tokens and join tokens of a cluster")).action(list);
   recorded(
-    withCluster(token.command("extend").description("let a token or a join token last longer, with the same secret")),
+    withCluster(
+      token
+        .command("extend")
+        .description("extend the lifetime of a token or a join token, without changing its secret"),
+    ),
   )
-    .argument("<id>", "its id, or the token itself")
-    .option("--expires <time>", "how long it is valid from now on: 90d, 365d", "90d")
+    .argument("<id>", "the token's id, or the token itself")
+    .option("--expires <time>", "how long the token is valid from now, such as 90d or 365d", "90d")
     .action(extend);
   destructive(withCluster(token.command("revoke", { hidden: true })))
-    .description("revoke a token at every agent, with the tokens that it made")
-    .argument("<id>", "its id, or the token itself")
-    .option("--keep-issued", "the tokens that it made stay valid, as when a program replaces its own token")
+    .description("revoke a token, and the tokens that were created with it")
+    .argument("<id>", "the token's id, or the token itself")
+    .option(
+      "--keep-issued",
+      "keep the tokens that were created with this token, for example when a client replaces its own token",
+    )
     .action(revokeToken);
 }
 
 export function addCallers(program: Command): void {
   withCluster(
-    program.command("callers").description("list callers that would be refused if api.access were enforce"),
+    program.command("callers").description("list the clients that would be rejected if api.access were set to enforce"),
   ).action(callers);
 }
 
@@ -110,7 +119,7 @@ async function list(options: ClusterOptions): Promise<void> {
 async function extend(given: string, options: ClusterOptions & { readonly expires: string }): Promise<void> {
   const [id, seconds] = [idInToken(given) ?? idInJoinToken(given) ?? given, secondsIn(options.expires)];
   const extended = await extendToken(await fleetOf(options), clusterOf(options), id, seconds);
-  print(options.output, extended, () => `${id} lasts until ${extended.expires}\n`);
+  print(options.output, extended, () => `${id} is valid until ${extended.expires}\n`);
 }
 
 export async function revokeToken(

@@ -28,7 +28,7 @@ const REGION = "iad";
 export function addTour(program: Command): void {
   program
     .command("tour")
-    .description("start a fleet, load it, resolve, kill an agent, checkpoint, destroy a region, restore it")
+    .description("run a demonstration that starts a fleet, resolves an app, destroys a region and restores it")
     .option("--base-port <port>", "the first port to use", "7300")
     .action(async ({ basePort }: { basePort: string }) => {
       const dir = mkdtempSync(join(tmpdir(), "patina-tour-"));
@@ -70,7 +70,9 @@ class Tour {
     } finally {
       await this.#timed("stop everything", () => fleet.stop());
     }
-    printText(pc.green(`the tour is over after ${seconds(systemNow().monotonicMs - this.#began)}: every step held\n`));
+    printText(
+      pc.green(`the tour is over after ${seconds(systemNow().monotonicMs - this.#began)}: every step succeeded\n`),
+    );
   }
 
   async #steps(fleet: LocalFleet): Promise<void> {

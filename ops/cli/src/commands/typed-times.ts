@@ -17,7 +17,7 @@ const IN_UTC = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
 /** Parses a time into Unix milliseconds. */
 export function timeArgument(text: string): number {
   const time = understood(text);
-  if (time === undefined) throw new InvalidArgumentError(`It is a time such as ${TIME_FORMS}.`);
+  if (time === undefined) throw new InvalidArgumentError(`It must be a time such as ${TIME_FORMS}.`);
   return time.atMs;
 }
 
@@ -30,7 +30,9 @@ export function checkpointArgument(text: string): string {
   // A clock time that is still ahead today would be read as yesterday. A user who types 15:00 at 14:10 probably means
   // another time zone, and must not get a checkpoint that is almost a day old.
   if (aheadMs > 0 && aheadMs < HALF_DAY_MS)
-    throw new InvalidArgumentError(`It has not come yet today. Write "yesterday ${text}", or add its time zone.`);
+    throw new InvalidArgumentError(
+      `That time is still in the future today. Write "yesterday ${text}", or add its time zone.`,
+    );
   const time = understood(text);
   return time === undefined ? text : new Date(time.atMs).toISOString();
 }
@@ -61,6 +63,6 @@ function read(text: string): ReadTime | undefined {
     );
   } catch (thrown) {
     const { message, hint = "" } = asAppError(thrown);
-    throw new InvalidArgumentError(`It cannot be meant: ${message}. ${hint}`);
+    throw new InvalidArgumentError(`It is not a valid time: ${message}. ${hint}`);
   }
 }

@@ -24,8 +24,8 @@ const OF_PAGE = /^\/(ui|v1\/(overview|apps|regions|timeline))(\/|$)/;
 const PASSED_ON = ["content-type", "content-security-policy", "x-content-type-options"];
 
 export function addUi(program: Command): void {
-  withCommon(program.command("ui").description("serve the web page on this host, with your own rights"))
-    .option("--port <port>", "default: a free one", "0")
+  withCommon(program.command("ui").description("serve the dashboard on this host, using your credentials"))
+    .option("--port <port>", "the port to listen on, or 0 for any free port", "0")
     .action(ui);
 }
 
@@ -62,10 +62,10 @@ async function ui(options: CommonOptions & { readonly port: string }): Promise<v
     return new Response(body, { status, headers: [...headers].filter(([name]) => PASSED_ON.includes(name)) });
   });
   const server = await serveApi(app, { host: HOST, port }).catch((thrown: unknown) => {
-    throw listenError(thrown as NodeJS.ErrnoException, "the page", `${HOST}:${port}`);
+    throw listenError(thrown as NodeJS.ErrnoException, "the dashboard", `${HOST}:${port}`);
   });
   process.stdout.write(`http://${HOST}:${server.port}/ui/?key=${key}\n`);
-  note("Open this address. Ctrl-C ends it.");
+  note("Open this address. Press Ctrl-C to stop.");
   await Promise.race([once(process, "SIGINT"), once(process, "SIGTERM")]);
   await server.close();
 }

@@ -75,19 +75,24 @@ export function addVerify(program: Command): void {
   withCommon(
     program
       .command("verify")
-      .description("compare the digests of a region's agents, and the index with the regions; find open moves"),
+      .description(
+        "check that replicas agree, that the index matches the regions, and that no machine move is unfinished",
+      ),
   )
-    .option("--region <region>", "only this region")
+    .option("--region <region>", "check only this region's replicas")
     .addOption(globalOption())
-    .option("--all", "every region and the global tier (the default)")
+    .option("--all", "check every region and the global tier (the default)")
     .option(
       "--within <seconds>",
       "how long replication may take before a difference counts as an error",
       secondsIn,
       SETTLE_S,
     )
-    .option("--scrub", "also check every row on every agent: finds changes made by other programs")
-    .option("--repair", "repair what --scrub finds, from the other agents' copies")
+    .option(
+      "--scrub",
+      "also check every row on every agent, to find changes that other programs made to the database file",
+    )
+    .option("--repair", "run --scrub, and repair what it finds from the other agents' replicas")
     .action(verify);
 }
 
@@ -232,9 +237,10 @@ function differenceTexts({ cluster, differences }: ClusterCheck): string[] {
   });
   const lag = differences.sameHoldings
     ? []
-    : [`${cluster}: ${pc.yellow("not all versions are everywhere yet")}: it may be no more than a lag\n`];
+    : [`${cluster}: ${pc.yellow("not all versions are everywhere yet")}: this may only be replication lag\n`];
   const odd = differences.sameHoldings ? agentsUnlikeMost(differences) : [];
-  const remedy = odd.length === 0 ? [] : [`${cluster}: ${pc.yellow(`unlike most: ${odd.join(", ")}`)}: ${REMEDY}\n`];
+  const remedy =
+    odd.length === 0 ? [] : [`${cluster}: ${pc.yellow(`different from the majority: ${odd.join(", ")}`)}: ${REMEDY}\n`];
   return [...shown, ...more(differences.buckets.length), ...lag, ...remedy];
 }
 

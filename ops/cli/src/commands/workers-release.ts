@@ -21,7 +21,10 @@ export function addRelease(command: Command): void {
   command
     .argument("<name>", "the worker")
     .argument("<lease>", "the name of the lease")
-    .option("--force", "even if the lease has expired and still covers rows, which then pass again")
+    .option(
+      "--force",
+      "release the lease even if it has expired and still covers machines, which then count as healthy again",
+    )
     .action(release);
 }
 

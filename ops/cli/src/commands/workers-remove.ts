@@ -36,17 +36,15 @@ const SHUT_OUT_WITHIN_MS = 60_000;
 
 export function addRemove(command: Command): void {
   destructive(withDir(command))
-    .argument("<name...>", "a worker's name; also a host's address or node id")
+    .argument("<name...>", "the hosts to remove, by name, address or node id")
     .addOption(globalOption())
-    .option("--revoke", "also revoke its certificate for good, and take it off the fleet's directory")
-    .option("--force", "with --revoke: also while its agent runs, as for a host in other hands")
-    .option("--keep-rows", "only evict it, and delete no row")
+    .option("--revoke", "also revoke the host's certificate permanently, and remove the host from the fleet directory")
+    .option("--force", "with --revoke: continue even if the agent is running, for example on a compromised host")
+    .option("--keep-rows", "evict the host without deleting its rows")
     .addOption(
-      new Option("--former", "only the former hosts with the name of a worker that runs").conflicts([
-        "revoke",
-        "keepRows",
-        "global",
-      ]),
+      new Option("--former", "remove only earlier hosts that had this worker name, and keep the current one").conflicts(
+        ["revoke", "keepRows", "global"],
+      ),
     )
     .action(remove);
 }
@@ -63,9 +61,9 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
       running.machines === undefined ? "Stop" : `Run \`patina workers drain ${running.name} --wait\`, and stop`;
     throw new AppError(
       "bad-request",
-      `the agent of ${running.machines === undefined ? "" : "worker "}${running.name} runs`,
+      `the agent of ${running.machines === undefined ? "" : "worker "}${running.name} is still running`,
       {
-        hint: `${drain} the host or its agent. Then remove it. For former hosts of this name, add --former. For a host in other hands, add --revoke --force.`,
+        hint: `${drain} the host or its agent. Then remove it. For former hosts of this name, add --former. For a compromised host, add --revoke --force.`,
       },
     );
   }
@@ -105,12 +103,12 @@ function planOf({ name, cluster, nodes, client, machines, isRunning, listed }: H
   const revoking =
     nodes.length === 0 && listed === undefined
       ? `revoke NOTHING, since no host has the name ${name}`
-      : `revoke the certificate of ${name} for good${isRunning ? ", while its agent RUNS" : ""}`;
+      : `revoke the certificate of ${name} permanently${isRunning ? ", while its agent is RUNNING" : ""}`;
   return [
     ...(flags.revoke === true ? [revoking] : []),
     ...(listed === undefined ? [] : [`take ${name} off the list in ${flags.dir}`]),
     ...(client === undefined ? [] : [`evict ${name} from ${cluster}`]),
-    ...(hasRows ? [`delete all its rows, among them ${counted(machines, "machine")}`] : []),
+    ...(hasRows ? [`delete all its rows, including ${counted(machines, "machine")}`] : []),
   ];
 }
 

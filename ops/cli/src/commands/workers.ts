@@ -45,33 +45,44 @@ const RETRY_AFTER_MS = 500;
 export function addWorkers(program: Command): void {
   const workers = program.command("workers").description("list, drain, resume and remove workers");
   const add = (name: string, help: string): Command =>
-    withCommon(workers.command(name).description(help)).option("--region <region>", "in this region (default: any)");
+    withCommon(workers.command(name).description(help)).option(
+      "--region <region>",
+      "look only in this region (default: all regions)",
+    );
   const orSelf = (command: Command): Command =>
     recorded(command)
       .argument("[name]", "the worker")
       .addOption(
-        new Option("--self", "this host, for its shutdown and boot; an operator's drain stays").conflicts("region"),
+        new Option(
+          "--self",
+          "act on this host, at its shutdown or boot; this never cancels an operator's drain",
+        ).conflicts("region"),
       )
       .addOption(
-        new Option("--agent <url>", "with --self: this host's agent, as for `register`").implies({ self: true }),
+        new Option("--agent <url>", "with --self: this host's agent, as a URL or unix:/PATH").implies({ self: true }),
       );
   add("list", "list the workers, and whether their machines get traffic")
-    .option("--all", "also workers that are gone and have no rows")
+    .option("--all", "also list workers that are gone and have no rows")
     .action(list);
   withEffect(
-    withWait(orSelf(add("drain", "take a worker's machines out of all lists"))),
-    "without the countdown on a terminal",
+    withWait(orSelf(add("drain", "stop traffic to a worker by taking its machines out of all endpoint lists"))),
+    "skip the countdown on a terminal",
   ).action(drain);
-  orSelf(add("resume", "give a drained or removed worker traffic again"))
+  orSelf(add("resume", "send traffic to a drained or removed worker again"))
     .addOption(
-      new Option("--adopt", "only let it take over the machines of the former host with its name").conflicts("self"),
+      new Option(
+        "--adopt",
+        "instead of resuming, let the worker take over the machines of the former host that had its name",
+      ).conflicts("self"),
     )
     .action(resume);
-  addRelease(add("release", "remove the lease of your own scheduler, without deleting rows"));
-  addRemove(add("remove", "end a worker or a router: evict it, delete its rows, and with --revoke shut it out"));
+  addRelease(add("release", "release a lease that your scheduler holds on a worker, without deleting rows"));
+  addRemove(
+    add("remove", "evict a worker or a router and delete its rows; with --revoke, also revoke its certificate"),
+  );
   recorded(withCommon(withRegion(workers.command("auto-remove"))))
-    .description("let a region remove workers that stay away")
-    .argument("<time>", "such as 10m; at least 1m, or `never`")
+    .description("set how long a worker may be unreachable before its region removes it")
+    .argument("<time>", "a duration from 1m to 365d, such as 10m, or `never`")
     .action(inRegion(autoRemove));
 }
 

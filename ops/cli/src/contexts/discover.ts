@@ -236,7 +236,9 @@ async function withUnheard(cluster: Cluster, apis: readonly string[], known: rea
   }
   if (missing.size > 0) {
     const names = printable([...missing.values()].join(", "));
-    note(`left out, since no address is known: ${names} of ${cluster.name}. --fleet names agents from a file.`);
+    note(
+      `left out, since no address is known: ${names} of ${cluster.name}. To include them, list the agents in a file and pass it with --fleet.`,
+    );
   }
   return { ...cluster, up: up.toSorted((a, b) => a.name.localeCompare(b.name)), down };
 }

@@ -52,7 +52,7 @@ async function openControl(supervisor: Supervisor, layout: Layout): Promise<Port
   } catch (thrown) {
     const { code, message } = listenError(
       thrown as NodeJS.ErrnoException,
-      "the fleet's control",
+      "the fleet's control API",
       `127.0.0.1:${layout.controlPort}`,
     );
     throw new AppError(code, message, {

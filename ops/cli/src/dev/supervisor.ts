@@ -111,8 +111,8 @@ export class Supervisor {
     started.on("exit", (status, signal) => {
       child.process = undefined;
       if (child.wanted === "stopped" || this.#isStopping) return;
-      child.failure = `${agent.name} ended (${signal ?? `status ${status}`}): ${lastLines(agent.log)}`;
-      this.#tell?.(`${agent.name} ended (${signal ?? `status ${status}`}), and starts again`);
+      child.failure = `${agent.name} exited (${signal ?? `status ${status}`}): ${lastLines(agent.log)}`;
+      this.#tell?.(`${agent.name} exited (${signal ?? `status ${status}`}), and is being restarted`);
       setTimeout(() => {
         if (child.wanted === "running" && child.process === undefined && !this.#isStopping) this.#restart(child);
       }, RESTART_AFTER_MS);
@@ -166,5 +166,5 @@ function originIn(log: string): string {
 function lastLines(path: string): string {
   const lines = readFileSync(path, "utf8").trimEnd().split("\n");
   const said = lines.slice(-6).filter((line) => !line.startsWith("{"));
-  return said.length > 0 ? said.join("\n  ") : (lines.at(-1) ?? "(it said nothing)");
+  return said.length > 0 ? said.join("\n  ") : (lines.at(-1) ?? "(no output)");
 }

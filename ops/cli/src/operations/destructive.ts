@@ -15,7 +15,7 @@ const COUNTDOWN_SECONDS = 10;
 
 const UNCHANGED = "Nothing was changed.";
 const UNDER_WAY =
-  "Agents carry out what they have received, and `patina events` shows it. Run the command again to do the rest.";
+  "Agents will finish the requests that they have received, which `patina events` shows. Run the command again to do the rest.";
 
 export interface DestructiveFlags extends OperationFlags {
   readonly dryRun?: boolean;
@@ -33,9 +33,11 @@ interface Rule {
 /** Adds `--dry-run`, `--yes` and `--reason`. */
 export function destructive(command: Command, { needsYes, onlyWith }: Rule = {}): Command {
   const when = onlyWith === undefined ? "" : `with --${onlyWith}: `;
-  const yes = needsYes ? "do it; without this, nothing changes" : `${when}on a terminal, do it without the countdown`;
+  const yes = needsYes
+    ? "apply the plan; without this flag, nothing is changed"
+    : `${when}skip the countdown on a terminal`;
   return recorded(command)
-    .option("--dry-run", `${when}show the plan, and change nothing`)
+    .option("--dry-run", `${when}show the plan without changing anything`)
     .option("--yes", yes)
     .hook("preAction", (_, acting) => {
       const flags = acting.optsWithGlobals();

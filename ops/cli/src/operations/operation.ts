@@ -26,7 +26,9 @@ export interface OperationFlags {
 /** Declares a command as one that appears in the audit log, and adds `--reason`. */
 export function recorded(command: Command): Command {
   return command
-    .addOption(new Option("--reason <text>", "why, for `patina events`").env("PATINA_REASON"))
+    .addOption(
+      new Option("--reason <text>", "the reason for this operation, which `patina events` shows").env("PATINA_REASON"),
+    )
     .hook("preAction", (_, acting) => {
       const reason = acting.optsWithGlobals<OperationFlags>().reason?.slice(0, REASON_CHARS_MAX);
       useOperation({ id: newDbId(), user: userAtHost(), ...(reason === undefined ? {} : { reason }) });
@@ -94,6 +96,6 @@ export class ReportedEvent {
   async #tell(end: Partial<End>): Promise<void> {
     await this.#agent
       ?.call(API.reportEvent, { body: { ...this.#deed, ...end } })
-      .catch((thrown: unknown) => note(pc.dim(`\`patina events\` may lack this: ${messageOf(thrown)}`)));
+      .catch((thrown: unknown) => note(pc.dim(`\`patina events\` may not show this operation: ${messageOf(thrown)}`)));
   }
 }

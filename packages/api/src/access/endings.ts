@@ -51,7 +51,7 @@ export function countsAsUse(span: Span, atMs: number): boolean {
 export function endingsText(endings: readonly Ending[], cluster: string, nowMs: number): string | undefined {
   if (endings.length === 0) return undefined;
   const named = endings.toSorted((a, b) => a.endMs - b.endMs || a.id.localeCompare(b.id)).slice(0, NAMED_MAX);
-  const more = endings.length > NAMED_MAX ? [`${endings.length - NAMED_MAX} more end soon`] : [];
+  const more = endings.length > NAMED_MAX ? [`${endings.length - NAMED_MAX} more expire soon`] : [];
   return [...named.map((ending) => endingText(ending, cluster, nowMs)), ...more].join("; ");
 }
 

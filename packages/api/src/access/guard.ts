@@ -84,8 +84,8 @@ const HINTS = {
   "credential-missing":
     "Send `Authorization: Bearer TOKEN`. `patina token create --region REGION --right read` makes tokens; the patina command reads PATINA_TOKEN.",
   "credential-refused":
-    "Make a new token with `patina token create --region REGION --right read`, or renew the certificate. An agent knows members of another cluster by its ca.crt in borders.authorities or api.authorities.",
-  "right-missing": "Use a token or a certificate with this right.",
+    "Make a new token with `patina token create --region REGION --right read`, or renew the certificate. To accept members of another cluster, an agent needs that cluster's ca.crt in borders.authorities or api.authorities.",
+  "right-missing": "Use a token or a certificate with this permission.",
 } as const;
 
 export class Guard {
@@ -231,14 +231,14 @@ function refusalOf(identified: Identified, caller: Caller, need: Need): AppError
   if (right === "public") return undefined;
   const details = { right };
   if ("refused" in identified) {
-    return new AppError("credential-refused", `this needs the right ${right}, and ${identified.refused}`, {
+    return new AppError("credential-refused", `this request needs the ${right} permission, but ${identified.refused}`, {
       hint: HINTS["credential-refused"],
       details,
     });
   }
   if (mayCall(caller, need)) return undefined;
   if (caller.name === undefined) {
-    return new AppError("credential-missing", `this needs the right ${right}, and the request has no credential`, {
+    return new AppError("credential-missing", `this request needs the ${right} permission, but has no credential`, {
       hint: HINTS["credential-missing"],
       details,
     });
@@ -252,14 +252,15 @@ export function rightMissing(caller: Caller, need: Need): AppError {
   const { right, app } = need;
   const details = { right };
   if (hasRight(caller, need)) {
-    const asked = app === undefined ? "this route is about all apps" : `this is about ${app.slice(0, PATH_CHARS_MAX)}`;
+    const asked =
+      app === undefined ? "this route is about all apps" : `this request is about ${app.slice(0, PATH_CHARS_MAX)}`;
     return new AppError("right-missing", `${name} is limited to ${apps.join(", ")}, and ${asked}`, {
       hint: "Use the routes of one app or of single rows, or a token without --apps.",
       details,
     });
   }
   const why = isGuest === true ? `and ${name} is a member of another cluster` : `which ${name} does not have`;
-  return new AppError("right-missing", `this needs the right ${right}, ${why}`, {
+  return new AppError("right-missing", `this request needs the ${right} permission, ${why}`, {
     hint: HINTS["right-missing"],
     details,
   });

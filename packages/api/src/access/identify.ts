@@ -183,7 +183,7 @@ function callerOf(owner: Certified, rules: IdentifierOptions): Caller {
     if (rules.isRevoked(id)) return `its ${node === undefined ? "certificate" : "host"} was revoked`;
     if (rules.wallMs() >= expiresMs) return "its certificate has expired";
     const isTrusted = rules.authoritiesOf(cluster).some(({ fingerprint256 }) => fingerprint256 === authority);
-    return isTrusted ? undefined : `no authority that is known for ${cluster} has signed its certificate`;
+    return isTrusted ? undefined : `its certificate is not signed by any known CA of ${cluster}`;
   };
   const isHome = cluster === rules.cluster;
   const member = { isMember: node !== undefined && isHome, isGuest: node !== undefined && !isHome };

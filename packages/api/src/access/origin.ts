@@ -23,7 +23,8 @@ export function foreignProblem(
 ): string | undefined {
   const called = nameIn(host);
   const isOfBrowser = origin !== undefined || userAgent.startsWith("Mozilla/");
-  if ((isStrict || isOfBrowser) && called !== undefined && !isOurs(called)) return `this agent is not called ${called}`;
+  if ((isStrict || isOfBrowser) && called !== undefined && !isOurs(called))
+    return `${called} is not a known host name of this agent`;
   if (origin === undefined) return undefined;
   const from = /^https?:\/\/(.+)$/.exec(origin)?.[1];
   return from !== undefined && from === host ? undefined : `a page of ${origin} may not use this agent`;

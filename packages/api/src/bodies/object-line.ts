@@ -26,7 +26,7 @@ export function readObjectLine(bytes: Uint8Array): Record<string, SqlValue> | un
   }
   if (typeof value === "object" && value !== null && text.trimStart().startsWith("{")) return toValues(value);
   throw new AppError("bad-request", "it is not a JSON object", {
-    hint: "Send one object of column names and values a line, without a list around them.",
+    hint: "Send one object of column names and values per line, without a list around them.",
     details: { column: text.search(/\S/) + 1 },
   });
 }
@@ -42,7 +42,7 @@ function malformed(text: string, cause: unknown): AppError {
   parse(text, errors, { disallowComments: true });
   return new AppError("bad-request", `it is not JSON: ${messageOf(cause)}`, {
     cause,
-    hint: "Send one whole JSON object a line.",
+    hint: "Send one complete JSON object per line.",
     details: { column: (errors[0]?.offset ?? text.length) + 1 },
   });
 }

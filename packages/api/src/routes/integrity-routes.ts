@@ -46,7 +46,7 @@ function limitOf(c: Context): number {
   const limit = Number(c.req.query("limit") ?? QUARANTINE_PAGE.usual);
   if (Number.isSafeInteger(limit) && limit >= 1 && limit <= QUARANTINE_PAGE.max) return limit;
   throw new AppError("bad-request", `limit=${c.req.query("limit")} is not a number from 1 to ${QUARANTINE_PAGE.max}`, {
-    hint: `Write ?limit=${QUARANTINE_PAGE.usual}; \`next\` of the answer is where the next page begins.`,
+    hint: `Write ?limit=${QUARANTINE_PAGE.usual}. The response's \`next\` says where the next page begins.`,
   });
 }
 

@@ -42,7 +42,7 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     const { store } = agent.fleet;
     if (store !== undefined) return store.stepMove(await bodyOf(c, API.stepStoreMove));
     throw new AppError("bad-request", "this agent has no object store for checkpoints", {
-      hint: "Join its host with a file that names one.",
+      hint: "Join its host with a join bundle that names an object store.",
     });
   });
 

@@ -78,7 +78,7 @@ async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): P
   const condition = conditionOf(c);
   if (onErrorOf(c) === "continue") {
     throw new AppError("bad-request", "on_error=continue is for streams: one object or a list is written as a whole", {
-      hint: "Send one object a line, with the content type application/x-ndjson.",
+      hint: "Send one object per line, with the content type application/x-ndjson.",
     });
   }
   const objects = checkedItems(API.putObjects, await jsonBody(c));
@@ -98,7 +98,7 @@ async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): P
 function onErrorOf(c: Context): OnError {
   const text = c.req.query("on_error") ?? "stop";
   if (text === "stop" || text === "continue") return text;
-  throw new AppError("bad-request", `on_error is ${JSON.stringify(text)}`, { hint: "It is stop or continue." });
+  throw new AppError("bad-request", `on_error is ${JSON.stringify(text)}`, { hint: "It must be stop or continue." });
 }
 
 function rowPart(
@@ -108,7 +108,7 @@ function rowPart(
 ): Pick<RowWrite, "typed" | "deleted" | "condition"> {
   const types = c.req.query("types") ?? "checked";
   if (types !== "checked" && types !== "sqlite")
-    throw new AppError("bad-request", `types is ${JSON.stringify(types)}`, { hint: "It is checked or sqlite." });
+    throw new AppError("bad-request", `types is ${JSON.stringify(types)}`, { hint: "It must be checked or sqlite." });
   return { ...(types === "checked" ? { typed: true } : {}), deleted, ...(condition && { condition }) };
 }
 

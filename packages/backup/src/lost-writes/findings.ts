@@ -17,7 +17,7 @@ export function lostFinding(
   // The remedy takes a checkpoint first. Otherwise the restore would revert the running agents' latest writes.
   const remedy = `\`patina checkpoint create ${where} && patina region restore ${where} --from latest --replace\``;
   const caution = isTakerRevoked
-    ? " A host that is revoked by now took that checkpoint, and the restore also admits the rows and tokens that it made before."
+    ? " The host that took that checkpoint has since been revoked, and the restore also accepts the rows and tokens that it created before its revocation."
     : "";
   return cause === "damaged"
     ? `the damaged checkpoint ${id} has writes that this agent lacks, perhaps revocations. Start the other members, or put its objects back. Then ${remedy} takes all that can be read, and accepts the loss of the rest`

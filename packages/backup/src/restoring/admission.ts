@@ -71,7 +71,7 @@ export function judgeBy(admission: Admission): (manifest: Manifest) => string | 
     if (generation === OPENING) return undefined;
     if (takenAtMs > (since.get(by.node) ?? Infinity)) return `node ${by.node} took it after its revocation`;
     if (takenAtMs > (ended.get(by.authority ?? "") ?? Infinity))
-      return `node ${by.node} took it after its authority was replaced`;
-    return isAhead(BigInt(hlc), latestStampMs(admission, takenAtMs)) ? "it has stamps from the future" : undefined;
+      return `node ${by.node} took it after its CA was replaced`;
+    return isAhead(BigInt(hlc), latestStampMs(admission, takenAtMs)) ? "it has timestamps from the future" : undefined;
   };
 }

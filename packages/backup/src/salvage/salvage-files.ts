@@ -82,7 +82,7 @@ export class SalvageFiles implements SalvagePort {
   async #find(id: string): Promise<Found> {
     const found = (await this.#identified()).find((file) => file.id === id);
     if (found !== undefined) return found;
-    throw new AppError("salvage-unknown", `no salvage file ${id} waits here`, {
+    throw new AppError("salvage-unknown", `this agent has no salvage file ${id}`, {
       hint: "It was dismissed or has changed. Run the command again.",
     });
   }

@@ -81,7 +81,7 @@ export class AgentStore implements CheckpointStorePort {
   get outdatedSetting(): string | undefined {
     const { store } = this.#config.checkpoint;
     if (store === this.location.store) return undefined;
-    return `its configuration still names the former checkpoint store ${store}, where it would look after the loss of its disk. Join it with its new file, or enrol it again, and restart its agent. Keep the former store until then`;
+    return `its configuration still names the former checkpoint store ${store}, which it would use if it lost its disk. Join it with its new join bundle, or enrol it again, and restart its agent. Keep the former store until then`;
   }
 
   /** Set while the host names a proxy that requests to this store do not use. */
@@ -104,9 +104,13 @@ export class AgentStore implements CheckpointStorePort {
   async stepMove({ step, store, key }: Step): Promise<{ probe?: string }> {
     const ring = readRequest(store, key);
     if (ring === undefined && this.location.keyFile !== undefined) {
-      throw new AppError("sealing-key-missing", `this agent's store is sealed, and ${store} would not be`, {
-        hint: "Set PATINA_CHECKPOINT_KEY_FILE to the agents' key file, and run the command again.",
-      });
+      throw new AppError(
+        "sealing-key-missing",
+        `this agent's store is signed or encrypted, and ${store} would not be`,
+        {
+          hint: "Set PATINA_CHECKPOINT_KEY_FILE to the agents' key file, and run the command again.",
+        },
+      );
     }
     if (step === "check") return { probe: await this.#probe(store, ring) };
     if (this.location.store !== store) await (step === "pause" ? this.#pause() : this.#switch(store, ring));
@@ -163,8 +167,8 @@ export class AgentStore implements CheckpointStorePort {
   }
 
   #unmarked(): AppError {
-    return new AppError("store-differs", `this agent uses ${this.location.store}, which no move has marked`, {
-      hint: "Give it the fleet's store: join it with a new host file, and remove checkpoint.store from its local settings.",
+    return new AppError("store-differs", `this agent uses ${this.location.store}, which is not marked as moved`, {
+      hint: "Give it the fleet's store: join it with a new join bundle, and remove checkpoint.store from its local settings.",
     });
   }
 }

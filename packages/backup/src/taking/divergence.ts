@@ -37,10 +37,14 @@ export class Divergence {
   refuse(): void {
     const [peer] = this.#peers;
     if (peer === undefined) return;
-    throw new AppError("divergence", `no checkpoint is taken: member ${peer} has the same versions but other rows`, {
-      hint: "Run `patina verify`, which names the odd copy, and then `patina verify --repair`.",
-      details: { peers: [...this.#peers] },
-    });
+    throw new AppError(
+      "divergence",
+      `no checkpoint is taken: member ${peer} has the same versions but different rows`,
+      {
+        hint: "Run `patina verify`, which names the replica that differs, and then `patina verify --repair`.",
+        details: { peers: [...this.#peers] },
+      },
+    );
   }
 
   /** Whether a delta may build on a base of this time. After a divergence, the cluster needs a new base. */

@@ -57,11 +57,11 @@ async function createOnly(objects: ObjectStore, key: string): Promise<{ probe: P
     const winners = writers.filter((_, i) => answers[i] === "created");
     const kept = Buffer.from((await objects.get(key)) ?? []);
     if (winners[0]?.equals(kept) !== true && winners.length === 1) {
-      return { level: "unusable", probe: { question, ...bad("the store kept another write than it acknowledged") } };
+      return { level: "unusable", probe: { question, ...bad("the store acknowledged one write, but kept another") } };
     }
     if (objects instanceof S3ObjectStore && !objects.place.isCreateOnly) {
       const found =
-        "switched off by create_only=0: agents can share the store, but of two restores at once both may report success";
+        "switched off by create_only=0: agents can share the store, but two simultaneous restores may both report success";
       return { level: "rendezvous-only", probe: { question, ...advice(found) } };
     }
     const found = `${winners.length} of ${RACERS} concurrent writers created the same object`;
@@ -88,11 +88,11 @@ async function useStore(objects: ObjectStore, folder: string): Promise<Probe[]> 
       const found = (await objects.list(folder)).find((object) => object.key === key);
       return found?.bytes === bytes.length
         ? good("the object is listed")
-        : bad("the object is not listed, or not its size");
+        : bad("the object is not listed, or is listed with the wrong size");
     }),
     await probe("what is absent", async () => {
       const got = [await objects.get(`${folder}absent`), await objects.head(`${folder}absent`)];
-      return got.every((each) => each === undefined) ? good("is told to be absent") : bad("is told to be there");
+      return got.every((each) => each === undefined) ? good("is reported as absent") : bad("is reported as present");
     }),
     await probe("delete", () => deletes(objects, key)),
   ];
@@ -104,7 +104,7 @@ async function deletes(objects: ObjectStore, key: string): Promise<Omit<Probe, "
     await objects.delete(key);
   } catch (error) {
     if (!(error instanceof AppError) || error.code !== "object-store-access-denied") throw error;
-    return advice("not allowed: another identity must prune, and take away doctor/");
+    return advice("not allowed: use other credentials to prune checkpoints and to delete the folder doctor/");
   }
   if ((await objects.get(key)) !== undefined) return bad("a deleted object is still there");
   return (await objects.putIfAbsent(key, Buffer.from("again"))) === "created"

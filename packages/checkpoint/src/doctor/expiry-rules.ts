@@ -28,10 +28,10 @@ export function judgeExpiry(rules: readonly LifecycleRule[], prefix: string): Om
   const { days, what } = soonest;
   if (days < EXPIRY_DAYS_MIN)
     return bad(
-      `${what}, and can take the newest checkpoint: exclude the prefix, or allow ${EXPIRY_DAYS_MIN} days or more`,
+      `${what}, which can destroy the newest checkpoint: exclude the prefix, or allow ${EXPIRY_DAYS_MIN} days or more`,
     );
   return advice(
-    `${what}: a running region keeps its newest checkpoint, but older ones go, and a stopped region loses all`,
+    `${what}: a running region keeps its newest checkpoint but loses older ones, and a stopped region loses all of them`,
   );
 }
 

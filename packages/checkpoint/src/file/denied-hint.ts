@@ -28,7 +28,7 @@ function hintFor({ name, isRoot, groups }: User, root: string, directory: Owners
   if (isRoot)
     return `The file system treats root as another user, as NFS does with root_squash. Run this as a member of the store's group: see ${GUIDE}.`;
   if (directory === undefined)
-    return `Create the directory, and let ${name} enter the directories above it. \`namei -l ${quoted(root)}\` shows their rights. See ${GUIDE}.`;
+    return `Create the directory, and let ${name} enter the directories above it. \`namei -l ${quoted(root)}\` shows their permissions. See ${GUIDE}.`;
   const share = (group: string | number): string =>
     `patina checkpoint share ${quoted(pathToFileURL(root).href)} --group ${group}`;
   const join = (group: string | number, id: number): string =>

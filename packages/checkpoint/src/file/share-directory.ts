@@ -106,7 +106,7 @@ function whySkipped(stats: Stats): string | undefined {
   if (stats.isDirectory()) return undefined;
   if (!stats.isFile()) return SPECIAL;
   return stats.uid === 0 && stats.nlink > 1
-    ? "a file of root with another hard link, which may be anywhere"
+    ? "a file owned by root that has another hard link, which may be outside the store"
     : undefined;
 }
 

@@ -41,7 +41,7 @@ export async function readInventory(objects: ObjectStore, cluster: string): Prom
     await readProofs(objects, cluster),
   ];
   for (const base of (await listProofs(objects, cluster)).keys())
-    if (!proofs.has(base)) pinned.set(base, "its proof is damaged");
+    if (!proofs.has(base)) pinned.set(base, "the record of its test restore is damaged");
   const listed = await listCheckpoints(objects, cluster);
   const opened = await orDamage(latestGeneration(objects, cluster));
   if (opened instanceof Error) {

@@ -64,7 +64,7 @@ export async function prune(run: Prune): Promise<PruneReport> {
 function refused(objects: ObjectStore, cluster: string, objections: readonly string[]): AppError {
   return new AppError(
     "retention-refused",
-    `nothing of ${cluster} in ${objects.url} is deleted: ${objections.join("; ")}`,
+    `no checkpoint of ${cluster} in ${objects.url} was deleted: ${objections.join("; ")}`,
     {
       hint: "Look at `patina checkpoint prune --dry-run` and `verify --quick`. `--force` prunes anyway.",
       details: { objections },

@@ -85,7 +85,7 @@ function remover(objects: ObjectStore, beganMs: number): (key: string) => Promis
   let deletes = 0;
   return async (key) => {
     if (deletes++ % DELETES_A_LOOK === 0 && (await objects.now()) - beganMs > SWEEP_MS_MAX) {
-      throw new AppError("object-store-timeout", `a sweep of ${objects.url} took too long and stopped`, {
+      throw new AppError("object-store-timeout", `pruning ${objects.url} took too long and stopped`, {
         hint: "The next run continues it.",
       });
     }

@@ -10,7 +10,7 @@ export type Json = null | boolean | number | string | readonly Json[] | { readon
 
 export function canonicalJson(value: Json): string {
   if (typeof value === "number" && !Number.isSafeInteger(value)) {
-    throw new AppError("bad-request", `${value} cannot be recorded: numbers are safe integers`);
+    throw new AppError("bad-request", `${value} cannot be recorded: numbers must be safe integers`);
   }
   if (value === null || typeof value !== "object") return JSON.stringify(value);
   if (isArray(value)) return `[${value.map(canonicalJson).join(",")}]`;

@@ -114,7 +114,8 @@ async function readGeneration(objects: ObjectStore, cluster: string, generation:
   const text = await textOfRecord(objects, cluster, key);
   if (text === undefined) throw unreadable(missing(key, expected));
   const parsed = generationSchema.safeParse(checksumOf(text) === "wrong" ? undefined : jsonOf(text));
-  if (!parsed.success) throw unreadable(damaged(key, expected, `${Buffer.byteLength(text)} bytes that are none`));
+  if (!parsed.success)
+    throw unreadable(damaged(key, expected, `${Buffer.byteLength(text)} bytes that are not a valid record`));
   const { data: record } = parsed;
   if (record.cluster === cluster && record.generation === generation) return record;
   throw unreadable(damaged(key, expected, `that of generation ${record.generation} of ${record.cluster}`));
@@ -159,7 +160,7 @@ function conflict({ cluster, generation, by, atMs, reason, manifestId }: Generat
     "checkpoint-conflict",
     `generation ${generation} of ${cluster} was opened by ${by} at ${at} from ${from} (${reason})`,
     {
-      hint: "That restore goes on. To replace it, run this command again when `patina status` no longer names it.",
+      hint: "That restore is continuing. To replace it, run this command again when `patina status` no longer reports it.",
       details: { generation, by, at, manifest: from, reason },
     },
   );

@@ -85,9 +85,13 @@ export async function claimStore(
     const record = withChecksum({ fmt: 1, authorities: [...authorities], ended, adopted });
     if ((await objects.putIfAbsent(ownerKey(cluster, owners.next), record)) === "created") return standing;
   }
-  throw new AppError("checkpoint-conflict", `others keep claiming ${cluster} in ${objects.url}`, {
-    hint: "Try again.",
-  });
+  throw new AppError(
+    "checkpoint-conflict",
+    `other processes keep writing owner records for ${cluster} in ${objects.url}`,
+    {
+      hint: "Try again.",
+    },
+  );
 }
 
 async function judge(objects: ObjectStore, cluster: string, claimant: Claimant, owners: Owners): Promise<Standing> {
@@ -146,7 +150,7 @@ export function foreignStore({ url }: Pick<ObjectStore, "url">, cluster: string)
     "store-foreign",
     `the checkpoints of ${cluster} in ${url} belong to another fleet, so this one may only read them`,
     {
-      hint: `If they are this fleet's, and its authority was replaced while no agent ran: patina checkpoint adopt '${url}' --region ${cluster} --ca FILE. Otherwise give this fleet a store of its own; \`patina region restore --source URL --region ${cluster} --from latest\` copies data from another.`,
+      hint: `If they belong to this fleet, and its CA was replaced while no agent was running: patina checkpoint adopt '${url}' --region ${cluster} --ca FILE. Otherwise give this fleet a store of its own; \`patina region restore --source URL --region ${cluster} --from latest\` copies data from another.`,
       details: { store: url, cluster },
     },
   );

@@ -56,7 +56,7 @@ export async function markMoved(former: ObjectStore, to: string): Promise<void> 
 export function movedError({ url }: Pick<ObjectStore, "url">, { to }: MoveMarker): AppError {
   const where = to === undefined ? "another store" : printable(to);
   return new AppError("object-store-moved", `${url} is marked as moved to ${where}, so its checkpoints may be old`, {
-    hint: `If you have moved the fleet, use its present directory with --fleet, and run \`patina fleet move-store URL\` again or join this host with a new file. If not, somebody else has written the mark: delete ${MARKS.join(" and ")}.`,
+    hint: `If you have moved the fleet, use its current directory with --fleet, and run \`patina fleet move-store URL\` again or join this host with a new join bundle. If not, somebody else has written the move record: delete ${MARKS.join(" and ")}.`,
     details: { store: url, ...(to === undefined ? {} : { to }) },
   });
 }

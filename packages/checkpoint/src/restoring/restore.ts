@@ -267,7 +267,11 @@ async function move(from: string, to: string): Promise<void> {
     const isMount = isErrno(error, "EBUSY", "EXDEV");
     throw new AppError("store-failed", `cannot move ${from} to ${to}: ${messageOf(error)}`, {
       cause: error,
-      ...(isMount ? { hint: "Let the data directory be a directory inside the mounted volume, not the volume." } : {}),
+      ...(isMount
+        ? {
+            hint: "Use a directory inside the mounted volume as the data directory, because a mount point cannot be renamed.",
+          }
+        : {}),
     });
   }
 }

@@ -26,7 +26,10 @@ export function limitDeletedBases(
     ...retention,
     keep: [
       ...retention.keep,
-      ...[...postponed].map((id) => ({ id, why: `goes later: ${basesMax} of ${bases} bases a run at most` })),
+      ...[...postponed].map((id) => ({
+        id,
+        why: `deletion postponed: one run deletes at most ${basesMax} of ${bases} bases`,
+      })),
     ],
     go: retention.go.filter(({ id }) => !postponed.has(id)),
   };

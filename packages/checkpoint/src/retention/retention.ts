@@ -56,11 +56,12 @@ export function decideRetention(facts: RetentionFacts, policy: RetentionPolicy):
     if (id !== undefined && !whyById.has(id)) whyById.set(id, why);
   };
   for (const [id, why] of facts.pinned) keep(id, why);
-  for (const { id } of futureDated) keep(id, "dated ahead, so that its age is not known");
+  for (const { id } of futureDated) keep(id, "dated in the future, so its age is unknown");
   keepNewest(newestFirst, keep);
   keepBases(newestFirst, facts.verified, policy, keep);
   for (const { id, level, takenAtMs } of newestFirst) {
-    if (level !== "base" && asOfMs - takenAtMs <= policy.deltaMs[level]) keep(id, `a ${level} of its time`);
+    if (level !== "base" && asOfMs - takenAtMs <= policy.deltaMs[level])
+      keep(id, `a ${level} within its retention period`);
   }
   keepChains(facts.stored, whyById);
   const verdicts = all.map(({ id, level }) => ({ id, why: whyById.get(id), gone: whyGone(level, facts, id) }));
@@ -127,15 +128,17 @@ function keepChains(stored: readonly StoredCheckpoint[], whyById: Map<string, st
   for (const id of [...whyById.keys()]) {
     let parent = byId.get(id)?.parent ?? undefined;
     while (parent !== undefined && !whyById.has(parent)) {
-      whyById.set(parent, "a kept one is applied after it");
+      whyById.set(parent, "a kept checkpoint builds on it");
       parent = byId.get(parent)?.parent ?? undefined;
     }
   }
 }
 
 function whyGone(level: StoredCheckpoint["level"], { verified }: RetentionFacts, id: string): string {
-  if (level !== "base") return `a ${level} whose time is over`;
-  return verified.has(id) ? "a newer base stands for its day, week and month" : "never verified, and newer ones are";
+  if (level !== "base") return `a ${level} past its retention period`;
+  return verified.has(id)
+    ? "not needed as a daily, weekly or monthly base"
+    : "never verified, and a newer base is verified";
 }
 
 /**

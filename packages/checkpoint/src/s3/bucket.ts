@@ -225,7 +225,7 @@ export class S3Bucket {
     const body = addAbortSignal(signal, reply.Body as Readable);
     if (length > this.#limits.objectBytes) {
       body.destroy();
-      throw new AppError("object-store", `an object of ${length} bytes is larger than any of a checkpoint`, {
+      throw new AppError("object-store", `an object of ${length} bytes is too large to be part of a checkpoint`, {
         hint: `The limit is ${this.#limits.objectBytes} bytes. Does another program write into this prefix?`,
       });
     }

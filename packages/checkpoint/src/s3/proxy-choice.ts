@@ -28,7 +28,7 @@ export function whyIgnored({ protocol, hostname, port }: URL, settings: HostSett
   const read = own === undefined ? "only HTTPS_PROXY is read. Set that" : readProxy(own.value);
   const why = isHttps ? read : "an http:// endpoint never uses a proxy. Use https:// and HTTPS_PROXY";
   if (typeof why !== "string") return undefined;
-  return `${named.name} is ignored, and the store is dialled directly: ${why}, or add ${host} to NO_PROXY if the direct way is right`;
+  return `${named.name} is ignored, and the store is dialled directly: ${why}, or add ${host} to NO_PROXY if it needs no proxy`;
 }
 
 /** Reads an environment variable. The lower-case name takes precedence over the upper-case one. */
@@ -48,7 +48,7 @@ function readProxy(value: string): URL | string {
   // These characters end the host part of a URL. For example, `ops:123#x@proxy` would be read as the host `ops`.
   if (/\/\/.*[#?/\\].*@/.test(text))
     return "its password or user has a #, ?, / or \\. Write these as %23, %3F, %2F and %5C";
-  if (!URL.canParse(text)) return "it is no URL. Write http://HOST:PORT, or http://USER:PASSWORD@HOST:PORT";
+  if (!URL.canParse(text)) return "it is not a URL. Write http://HOST:PORT, or http://USER:PASSWORD@HOST:PORT";
   const url = new URL(text);
   [url.username, url.password] = [escaped(url.username), escaped(url.password)];
   return url;

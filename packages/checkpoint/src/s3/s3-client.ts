@@ -86,5 +86,5 @@ function inspect({ statusCode, headers, body }: Reply, onReply: (facts: ReplyFac
   const type = headers["content-type"] ?? "";
   if (statusCode >= 500 || !/^text\/html\b/i.test(type)) return;
   body?.destroy?.();
-  throw new NotS3Error(`the reply is ${statusCode} with a page in HTML`);
+  throw new NotS3Error(`the response is an HTML page with status ${statusCode}`);
 }

@@ -61,7 +61,7 @@ interface Remedy {
 const DENIED: Remedy = {
   code: "object-store-access-denied",
   what: "these credentials lack a permission",
-  hint: "Allow them to get, put and list the prefix; to delete only where checkpoints are pruned.",
+  hint: "Allow them to get, put and list objects under the prefix. They need to delete objects only if they prune checkpoints.",
 };
 const KEY_UNKNOWN: Remedy = {
   code: "object-store-key-unknown",
@@ -80,7 +80,7 @@ const EXPIRED: Remedy = {
 };
 const THROTTLED: Remedy = {
   code: "object-store-throttled",
-  what: "the store limits the request rate, also after retries",
+  what: "the store is still limiting the request rate after retries",
   hint: "Try again later; raise the store's request limit if this happens often.",
 };
 const FULL: Remedy = {
@@ -112,7 +112,7 @@ const PROXY_REFUSED: Remedy = {
 const CERTIFICATE: Remedy = {
   code: "object-store-unreachable",
   what: "the store's certificate is not trusted",
-  hint: "Correct the endpoint, or add the authority that signed it to /etc/ssl/certs or NODE_EXTRA_CA_CERTS, and restart the agent.",
+  hint: "Correct the endpoint, or add the CA that signed the certificate to /etc/ssl/certs or NODE_EXTRA_CA_CERTS, and restart the agent.",
   failure: "refusal",
 };
 const NOT_S3: Remedy = {
@@ -145,8 +145,8 @@ const REMEDIES: Readonly<Record<string, Remedy>> = {
   },
   RoleUnreachableError: {
     code: "object-store-no-credentials",
-    what: "the source of the role's credentials gives none, although it has supplied them before",
-    hint: "Check the role's endpoint, its credential_process or its login. Requests go on by themselves once it answers.",
+    what: "the source of the role's credentials has stopped supplying them",
+    hint: "Check the role's endpoint, its credential_process or its login. Requests resume automatically once it responds.",
     failure: "outage",
   },
   InvalidAccessKeyId: KEY_UNKNOWN,
@@ -198,7 +198,7 @@ const REMEDIES: Readonly<Record<string, Remedy>> = {
   TruncatedError: {
     code: "object-store-truncated",
     what: "the reply was cut short",
-    hint: "Look for what ends connections early: a proxy's limit, an unsteady network.",
+    hint: "Check what closes connections early, such as a proxy's limit or an unstable network.",
   },
   TimeoutError: TIMEOUT,
   AbortError: TIMEOUT,

@@ -54,7 +54,7 @@ export async function readKeyRing(path: string): Promise<KeyRing> {
 export function parseKeyRing(text: string, source: string): KeyRing {
   const parsed = ringSchema.safeParse(parseJsonText(text, source, "config-invalid"));
   if (parsed.success) return parsed.data;
-  const places = parsed.error.issues.map(({ path: at, message }) => `${at.join(".") || "the whole"}: ${message}`);
+  const places = parsed.error.issues.map(({ path: at, message }) => `${at.join(".") || "the whole file"}: ${message}`);
   throw refusal(source, places.join("; "));
 }
 

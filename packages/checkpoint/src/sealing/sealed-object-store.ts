@@ -44,7 +44,7 @@ export class SealedObjectStore implements ObjectStore {
     if (bytes !== undefined) return bytes;
     // A chunk is requested by a hash from an authentic manifest, so a failure counts as damage. A record may be a
     // forgery.
-    if (CONTENT_NAMED.test(key)) throw damageError(damaged(key, "what this store's key sealed", "other bytes"));
+    if (CONTENT_NAMED.test(key)) throw damageError(damaged(key, "data encrypted with this store's key", "other bytes"));
     throw new AppError("checkpoint-forged", `${key} in ${this.url} was not written with this store's key`, {
       hint: "The object was forged, moved or damaged. Find out who can write there, and restore another checkpoint.",
       details: { object: key, store: this.url },

@@ -86,10 +86,14 @@ export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<S
   const late = (await searchStoreKey(store, ring)).found;
   if (late !== undefined) return late;
   if (!(await samplesOf(store, listed)).some(({ stored }) => looksSealed(stored))) throw unsealedStore(store);
-  throw new AppError("sealing-record-lost", `${store.url} is sealed, but has no record of its key under ${SEALING}`, {
-    hint: RECORD_LOST,
-    details: { store: store.url },
-  });
+  throw new AppError(
+    "sealing-record-lost",
+    `${store.url} is signed or encrypted, but has no record of its key under ${SEALING}`,
+    {
+      hint: RECORD_LOST,
+      details: { store: store.url },
+    },
+  );
 }
 
 /** Reads a few of the listed objects. It skips data chunks, because a signed store leaves those unchanged. */
@@ -191,7 +195,7 @@ export async function rewrapStoreKey(store: ObjectStore, ring: KeyRing, entropy:
   const { key } = await makeStoreKey(store, ring, entropy);
   await keepKeyCopies(store, ring, entropy, key);
   if (await isRotated(store, ring)) return;
-  throw mismatch(store, "is getting records of its key from another process", "Run the command again.");
+  throw mismatch(store, "is having its key records changed by another process", "Run the command again.");
 }
 
 /** Whether the ring's current key opens the store. If not, a rotation was interrupted. */
@@ -279,7 +283,7 @@ export function unsealedStore(store: ObjectStore): AppError {
   return mismatch(
     store,
     "holds checkpoints that are neither signed nor encrypted",
-    "Use a new prefix for sealed ones.",
+    "Use a new prefix for signed or encrypted checkpoints.",
   );
 }
 

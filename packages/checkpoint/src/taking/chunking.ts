@@ -120,7 +120,7 @@ export async function decodeChunk(
 ): Promise<Uint8Array | Finding> {
   if (stored.length !== chunk.stored) return damaged(object, `${chunk.stored} bytes`, `${stored.length} bytes`);
   const plain = chunk.codec === "none" ? stored : await unpacked(stored, chunk.bytes, unpack);
-  if (plain === undefined) return damaged(object, `brotli of ${chunk.bytes} bytes`, "what does not unpack to that");
+  if (plain === undefined) return damaged(object, `brotli of ${chunk.bytes} bytes`, "data that cannot be decompressed");
   if (plain.length !== chunk.bytes) return damaged(object, `${chunk.bytes} plain bytes`, `${plain.length}`);
   const got = sha256Hex(plain);
   return got === chunk.id ? plain : damaged(object, `sha256 ${chunk.id}`, `sha256 ${got}`);

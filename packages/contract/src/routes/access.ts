@@ -45,15 +45,24 @@ const signedToken = () =>
       ...signatureFields(),
       at: z.int().positive().describe("Unix ms. The token expires `expires_in_seconds` later."),
     })
-    .describe("For a token whose text the operator has made, and never sends.");
+    .describe("Set for a token whose secret text the operator has generated, and never sends.");
 
 const newToken = lazy(() => {
   const pattern = z.string().regex(APP_PATTERN, { error: "must be an app's name, or the start of names and a *" });
   return z
     .strictObject({
-      name: z.string().max(100).default("").describe("Who will use it, for lists and the log."),
+      name: z
+        .string()
+        .max(100)
+        .default("")
+        .describe("Who will use the token. The name appears in lists and in the log."),
       right: z.enum(LEVELS),
-      apps: z.array(pattern).min(1).max(PATTERNS_MAX).optional().describe("Names, or the start of names and a *."),
+      apps: z
+        .array(pattern)
+        .min(1)
+        .max(PATTERNS_MAX)
+        .optional()
+        .describe("Limits the token to these apps. Each is a name, or a prefix followed by *."),
       expires_in_seconds: seconds(),
       signed: signedToken().optional(),
     })
@@ -68,21 +77,26 @@ const token = named("Token", () =>
     name: z.string(),
     right: z.string().describe("`join` for a join token."),
     apps: strings().optional(),
-    networks: strings().optional().describe("Of a join token: its hosts must be in one of these, if it has any."),
+    networks: strings()
+      .optional()
+      .describe("For a join token: the networks from which hosts may join. An empty list allows any address."),
     expires: time(),
     created: time().optional(),
     by: z.string().optional(),
-    issuers: strings().optional().describe("The credentials whose revocation also ends it."),
-    problem: z.string().optional().describe("In the list: why agents refuse it."),
-    fingerprint: z.string().optional().describe("In the list: what an operator signs to keep it."),
-    token: z.string().optional().describe("Only for its maker: the text to send."),
+    issuers: strings().optional().describe("The credentials whose revocation also revokes this token."),
+    problem: z.string().optional().describe("Why agents reject the token. Only in the list of tokens."),
+    fingerprint: z
+      .string()
+      .optional()
+      .describe("What an operator signs to keep the token when its issuer is revoked. Only in the list of tokens."),
+    token: z.string().optional().describe("The token's secret text. It is returned only when the token is created."),
   }),
 );
 
 const revoked = named("Revoked", () =>
   z.object({
     revoked: z.string(),
-    tokens: z.array(token()).optional().describe(`The tokens that ended with it. ${NEWER}`),
+    tokens: z.array(token()).optional().describe(`The tokens that were revoked with the credential. ${NEWER}`),
   }),
 );
 
@@ -92,7 +106,7 @@ const issuedFields = () => ({
   certificate: z.string(),
   ca: z.string(),
   keyring: z.string(),
-  routers: z.string().describe("The authorities of the global tier."),
+  routers: z.string().describe("The CA certificates of the global tier."),
   signers: z.array(z.url({ protocol: /^https$/ })).min(1),
   checkpoint_key: z.string().optional().describe("The key file of a signed or encrypted checkpoint store."),
 });
@@ -108,7 +122,7 @@ export const accessRoutes = declare({
   },
   createToken: {
     at: "POST /v1/tokens",
-    summary: "Makes a token. Only this answer has its text.",
+    summary: "Creates a token. Only this response contains its secret text.",
     right: "operate",
     isRepeatable: false,
     body: newToken,
@@ -117,20 +131,21 @@ export const accessRoutes = declare({
   },
   revokeToken: {
     at: "DELETE /v1/tokens/:id",
-    summary: "Revokes a token at every agent, with the tokens that it made. A second request gets status 404.",
+    summary:
+      "Revokes a token at every agent, together with the tokens that it created. A second request gets status 404.",
     right: "operate",
     isRepeatable: true,
-    query: { issued: oneOf("The tokens that it made stay valid.", "keep") },
+    query: { issued: oneOf("Keeps the tokens that this token created valid.", "keep") },
     answer: revoked,
   },
   extendToken: {
     at: "POST /v1/tokens/:id/extensions",
-    summary: "Moves the end of a token or a join token, whose text stays the same. A revoked one stays revoked.",
+    summary: "Extends a token or a join token, without changing its text. A revoked token stays revoked.",
     right: "operate",
     isRepeatable: true,
     body: lazy(() =>
       z.strictObject({
-        expires_in_seconds: seconds().describe("From now, or from `signed.at`."),
+        expires_in_seconds: seconds().describe("The new lifetime, counted from now, or from `signed.at`."),
         signed: z
           .strictObject({ ...signatureFields(), at: unixMs() })
           .optional()
@@ -152,7 +167,7 @@ export const accessRoutes = declare({
         authority: z
           .string()
           .regex(/^[0-9a-f]{32}$/)
-          .describe("The start of the SHA-256 of the public key that has signed it."),
+          .describe("The start of the SHA-256 hash of the public key of the CA that signed the token."),
       }),
     ),
     answer: token,
@@ -167,7 +182,7 @@ export const accessRoutes = declare({
   },
   revoke: {
     at: "POST /v1/revocations",
-    summary: "Revokes a token, a client's certificate or a host for good, with the tokens that it made.",
+    summary: "Permanently revokes a token, a client certificate or a host, together with the tokens that it created.",
     right: "operate",
     isRepeatable: true,
     body: lazy(() => {
@@ -176,14 +191,18 @@ export const accessRoutes = declare({
       const kept = z.strictObject({ id: tokenId(), signed: signed.optional().describe("For a signed token.") });
       return z.strictObject({
         id: z.string().regex(CREDENTIAL_ID, { error }),
-        keep: z.array(kept).max(KEPT_MAX).optional().describe("These tokens stay valid, and count as the caller's."),
+        keep: z
+          .array(kept)
+          .max(KEPT_MAX)
+          .optional()
+          .describe("These tokens stay valid, and the caller becomes their issuer."),
       });
     }),
     answer: revoked,
   },
   listCallers: {
     at: "GET /v1/callers",
-    summary: "Lists the callers that would be refused if api.access were enforce.",
+    summary: "Lists the callers that would be rejected if api.access were enforce.",
     right: "operate",
     answer: named("Callers", () => {
       const caller = z.object({
@@ -191,7 +210,7 @@ export const accessRoutes = declare({
         name: z.string().nullable().describe("Null without a valid credential."),
         right: z.enum([...RIGHTS, "public"]),
         problem: z.string(),
-        route: z.string().describe("Of its last request."),
+        route: z.string().describe("The route of the caller's last request."),
         requests: z.int(),
         last: time(),
       });
@@ -200,7 +219,7 @@ export const accessRoutes = declare({
   },
   exchangeRevokedHosts: {
     at: "POST /v1/revoked-hosts",
-    summary: "Takes the hosts that a region has revoked, and names those of the global tier.",
+    summary: "Receives the hosts that a region has revoked, and returns those that the global tier has revoked.",
     right: "member",
     guestsAt: "global",
     isRepeatable: true,
@@ -209,7 +228,8 @@ export const accessRoutes = declare({
   },
   enrol: {
     at: "POST /v1/enrolments",
-    summary: "At a signer, over HTTPS: gives a certificate and the region's keys to a host with a join token.",
+    summary:
+      "Issues a certificate and the region's keys to a host with a join token. Only signers serve this route, over HTTPS.",
     right: "public",
     isRepeatable: true,
     takes: "application/jose",
@@ -218,7 +238,7 @@ export const accessRoutes = declare({
   renew: {
     at: "POST /v1/renewals",
     summary:
-      "At a signer, over HTTPS with a host's certificate: gives it the present keys, and a new certificate when due. That one may have expired.",
+      "Returns the current keys to a host, and a new certificate if one is due. The host calls a signer over HTTPS with its certificate, which may have expired.",
     right: "public",
     isRepeatable: true,
     answer: named("Renewal", () => z.object(issuedFields())),

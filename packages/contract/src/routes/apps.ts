@@ -23,38 +23,41 @@ export const INSTANCES_PAGE = { usual: 100, max: 10_000 } as const;
 export const APPS_PAGE_MAX = 1000;
 export const HISTORY_PAGE = { usual: 500, max: 10_000 } as const;
 
-const NEAR = text("A region, or latitude,longitude: the nearest goes first. At a worker, its own region by default.");
-const REGIONS = text("Only these, by commas.");
-const WAIT = text("ACTOR_ID:VERSION of a write: the answer waits until the region has it.");
-const WAIT_MS = amount("At a worker: how long to wait for that write.");
-const MACHINES = whole(`Machines given; ${INSTANCES_PAGE.usual} when left out.`, 1, INSTANCES_PAGE.max);
+const NEAR = text(
+  "Sorts by distance from this region, or from latitude,longitude. At a worker, the default is its own region.",
+);
+const REGIONS = text("Only these regions, separated by commas.");
+const WAIT = text("The ACTOR_ID:VERSION of a write. The response is delayed until the region has that write.");
+const WAIT_MS = amount("At a worker: how long to wait for the write in `wait`, in milliseconds.");
+const MACHINES = whole(`The most machines to return. Default: ${INSTANCES_PAGE.usual}.`, 1, INSTANCES_PAGE.max);
 const TIME = "A time with its zone, or an age such as 90s, 2h or 3d.";
 
 const machineState = () => ({ state: z.string(), worker: z.string(), address: z.string() });
 
 const historyEnd = () => {
-  const gap = z.object({ from: time(), to: time() }).describe("The region's agent did not run.");
+  const gap = z.object({ from: time(), to: time() }).describe("A period in which the region's agent was not running.");
   return {
     regions: z.array(z.object({ region: z.string(), complete_since: time(), gaps: z.array(gap) })),
     missing: z.array(missingRegion()),
-    more: z.boolean().describe("The limit has cut the list off."),
+    more: z.boolean().describe("True if the list was truncated at the limit."),
   };
 };
 
 export const appRoutes = declare({
   getPlacement: {
     at: "GET /v1/apps/:app/placement",
-    summary: "Resolves where an app runs now. A worker looks in other regions if no machine of its own passes.",
+    summary:
+      "Resolves where an app runs now. A worker looks in other regions if its own region has no healthy machine.",
     right: "discover",
     guestsAt: "global",
     query: {
       near: NEAR,
       regions: REGIONS,
       max_age: amount("Accepts cached answers up to this age in seconds, and nothing older."),
-      require: oneOf("Accepts only answers that regions give now.", "live"),
+      require: oneOf("Accepts only live responses from the regions, and nothing from a cache.", "live"),
       wait: WAIT,
       wait_ms: WAIT_MS,
-      everywhere: flag("At a worker: in all regions."),
+      everywhere: flag("At a worker: looks in all regions."),
     },
     answer: placement,
     knownBy: "result",
@@ -62,23 +65,23 @@ export const appRoutes = declare({
   },
   getEndpoints: {
     at: "GET /v1/apps/:app/endpoints",
-    summary: "Lists where to connect to an app, in all regions, from memory.",
+    summary: "Lists an app's endpoints in all regions, from the agent's memory.",
     right: "discover",
     guestsAt: "global",
     query: {
       near: NEAR,
       regions: REGIONS,
       tag: texts("Only machines with these tags."),
-      nearest: whole("Only so many machines, the nearest first.", 1),
+      nearest: whole("Returns only this many machines, nearest first.", 1),
       max_age: amount(
-        "Leaves out regions and late workers that are older than so many seconds. Answers `unknown` if no passing machine is left.",
+        "Omits regions and lagging workers whose data is older than this many seconds. The result is `unknown` if no healthy machine is left.",
       ),
     },
     headers: { "if-none-match": text("The ETag of the last list.") },
     answer: endpointList,
     knownBy: "result",
     answers: {
-      304: "The list has that ETag. Patina-Age-Ms has its age.",
+      304: "The list has not changed since that ETag. The header Patina-Age-Ms gives its age.",
       404: "The app runs nowhere.",
       503: "No region could answer for the app. Keep the last list, and retry.",
     },
@@ -89,8 +92,8 @@ export const appRoutes = declare({
     right: "discover",
     query: { near: NEAR, tag: texts("Only machines with these tags.") },
     answer: named("Shares", () => {
-      const share = z.number().describe("From 0 to 1.");
-      const counted = z.int().describe("Machines that pass, fail a check or are silent.");
+      const share = z.number().describe("The share of the traffic, from 0 to 1.");
+      const counted = z.int().describe("The number of machines that are healthy, failing a check or unreachable.");
       const region = z.object({
         region: z.string(),
         passing: z.int(),
@@ -108,7 +111,7 @@ export const appRoutes = declare({
         regions: z.array(region),
         machines: z
           .array(machine)
-          .describe("Up to 100 of those with a share, beginning with one of each region and weight."),
+          .describe("Up to 100 of the machines that receive traffic, beginning with one for each region and weight."),
       });
     }),
   },
@@ -118,10 +121,10 @@ export const appRoutes = declare({
     right: "discover",
     guestsAt: "regional",
     query: {
-      from: text("The token of the last line that was seen."),
-      everywhere: flag("At a worker: in all regions, as at a router."),
+      from: text("Resumes after the line with this token."),
+      everywhere: flag("At a worker: watches all regions, as a router does."),
       near: NEAR,
-      regions: text("Only endpoints of these, by commas."),
+      regions: text("Only endpoints in these regions, separated by commas."),
       tag: texts("Only endpoints with these tags."),
       ages: flag("In a watch of all regions: also send the list's age, after changes and every four seconds."),
       limit: MACHINES,
@@ -140,7 +143,10 @@ export const appRoutes = declare({
         app: z.string(),
         ...instancesFields(),
         next: z.string().nullable().optional(),
-        waited: z.boolean().optional().describe("With `wait`: the write is of this region, and has arrived."),
+        waited: z
+          .boolean()
+          .optional()
+          .describe("With `wait`: true if the write was made in this region, and has arrived."),
       }),
     ),
   },
@@ -148,13 +154,13 @@ export const appRoutes = declare({
     at: "GET /v1/apps",
     summary: "Lists the apps of this region.",
     right: "discover",
-    query: { count: flag("Only counts them, and leaves `apps` empty.") },
+    query: { count: flag("Only counts the apps, and leaves `apps` empty.") },
     answer: named("RegionApps", () =>
       z.object({
         region: z.string(),
         generation: z.int(),
         apps: z.array(z.object({ app: z.string(), class: placementClass() })),
-        count: z.int().optional().describe("On request."),
+        count: z.int().optional().describe("The number of apps, if `count` was requested."),
       }),
     ),
   },
@@ -163,9 +169,9 @@ export const appRoutes = declare({
     summary: "Lists the indexed apps and their regions, in pages.",
     right: "discover",
     query: {
-      limit: whole("Apps of a page.", 1, APPS_PAGE_MAX),
+      limit: whole("The most apps per page.", 1, APPS_PAGE_MAX),
       after: AFTER,
-      contains: text("Only names with this text, in any case."),
+      contains: text("Only apps whose name contains this text, ignoring case."),
     },
     answer: named("IndexedApps", () => {
       const regions = z.array(z.object({ region: z.string(), class: placementClass() }));
@@ -204,11 +210,11 @@ export const appRoutes = declare({
     query: {
       since: text(`${TIME} Default: 2h.`),
       until: text(TIME),
-      limit: whole(`Changes given; ${HISTORY_PAGE.usual} when left out.`, 1, HISTORY_PAGE.max),
+      limit: whole(`The most changes to return. Default: ${HISTORY_PAGE.usual}.`, 1, HISTORY_PAGE.max),
     },
     lines: named("HistoryLine", () => {
       const state = z.object(machineState()).nullable();
-      const change = z.string().describe("The new state, `moved` or `removed`.");
+      const change = z.string().describe("The new state, `moved` (the address changed) or `removed`.");
       return z.union([
         z.object({ at: time(), region: z.string(), id: z.string(), change, from: state, to: state }),
         z.object({ end: z.object(historyEnd()) }),
@@ -217,7 +223,7 @@ export const appRoutes = declare({
   },
   getPastMachines: {
     at: "GET /v1/apps/:app/history/machines",
-    summary: "Lists an app's machines as they were at a time.",
+    summary: "Lists an app's machines as they were at a given time.",
     right: "read",
     guestsAt: "regional",
     query: { at: text(TIME) },
@@ -238,13 +244,13 @@ export const appRoutes = declare({
       app: texts("Only these apps."),
       region: texts("Only these regions."),
       port: whole("Replaces the machines' ports.", 1, 65_535),
-      all: flag("Also stopped machines, and those whose worker is down."),
+      all: flag("Also lists stopped machines, and machines whose worker is down."),
     },
     answer: () => z.array(targetGroup()),
   },
   relayConsul: {
     at: "GET /v1/consul",
-    summary: "Answers one read of Consul's API. `patina register --consul` asks here.",
+    summary: "Serves one read request of Consul's API, which `patina register --consul` forwards here.",
     right: "read",
     guestsAt: "global",
     query: { request: text("The path and query of Consul's request.") },

@@ -18,19 +18,19 @@ const member = named("Member", () =>
     boot: z.int(),
     incarnation: z.int(),
     state: z.enum(["alive", "suspect", "dead", "left"]),
-    address: z.string().describe("HOST:PORT of its gossip."),
+    address: z.string().describe("The member's gossip address, as HOST:PORT."),
     meta: z.object({ api: z.string() }),
   }),
 );
 
 const bucketRow = () =>
   z.object({
-    key: z.string().describe("In base64, like the state."),
+    key: z.string().describe("The row's primary key. It is in base64, as is `state`."),
     state: z.string(),
     stamp: z
       .object({ epoch: z.int(), hlc: stamp(), origin: z.string(), version: z.int() })
       .nullable()
-      .describe("Null for a row that was written around Patina."),
+      .describe("The row's timestamp. Null if the row was written to the database file without Patina."),
     is_sound: z.boolean(),
   });
 
@@ -38,7 +38,7 @@ export const clusterRoutes = declare({
   getDocument: { at: "GET /v1/openapi.json", summary: "This document.", right: "public", answer: row },
   getLiveness: {
     at: "GET /livez",
-    summary: "Answers while the process runs.",
+    summary: "Succeeds as long as the agent's process is running.",
     right: "public",
     answer: named("Liveness", () =>
       z.object({ status: z.literal("ok"), cluster: z.string().optional().describe(NEWER) }),
@@ -46,22 +46,31 @@ export const clusterRoutes = declare({
   },
   getReadiness: {
     at: "GET /readyz",
-    summary: "Tells whether this agent is in step with the others. Callers that may read also learn why not.",
+    summary:
+      "Reports whether this agent is ready to serve clients. Callers with the read permission also get the reasons if it is not.",
     right: "public",
     answer: named("Readiness", () =>
       z.object({
         ready: z.boolean(),
         reasons: strings().optional(),
         unconfirmed: z.literal(true).optional().describe("Since the start, no peer has confirmed this agent's data."),
-        warnings: strings().optional().describe("Faults of the setup that an operator has to correct."),
+        warnings: strings()
+          .optional()
+          .describe("Problems that leave the agent ready, but that an operator has to correct."),
         problems: strings().optional().describe("Those of the warnings that make `patina status` fail."),
         findings: z
           .array(reportedFinding())
           .optional()
           .describe(`The warnings with their names and remedies. ${NEWER}`),
         version: z.string().optional().describe(`The release that this agent runs. ${NEWER}`),
-        certificate_ended: z.string().optional().describe("For all callers: when this agent's certificate expired."),
-        code: z.string().optional().describe("With `hint`, if an operator has to act."),
+        certificate_ended: z
+          .string()
+          .optional()
+          .describe("When this agent's certificate expired. It is shown to all callers."),
+        code: z
+          .string()
+          .optional()
+          .describe("An error code. It is set together with `hint` if an operator has to act."),
         hint: z.string().optional(),
       }),
     ),
@@ -93,7 +102,7 @@ export const clusterRoutes = declare({
   },
   getFleet: {
     at: "GET /v1/fleet",
-    summary: "Names the global agents and the checkpoint store that this agent uses.",
+    summary: "Returns the routers and the checkpoint store that this agent uses.",
     right: "read",
     answer: named("FleetSetup", () =>
       z.object({
@@ -105,8 +114,10 @@ export const clusterRoutes = declare({
           .optional()
           .describe("True if this worker's region is the whole fleet, without routers."),
         checkpoints: z.string().nullable(),
-        checkpoint_keys: strings().optional().describe("The ids of the keys in its key file for that store."),
-        down: strings().describe("Members that are gone, and not evicted."),
+        checkpoint_keys: strings()
+          .optional()
+          .describe("The ids of the keys in this agent's key file for the checkpoint store."),
+        down: strings().describe("Members that are dead or have left, and have not been evicted."),
       }),
     ),
   },
@@ -121,18 +132,21 @@ export const clusterRoutes = declare({
     at: "GET /v1/digest",
     summary: "Summarizes this agent's data as digests.",
     right: "read",
-    query: { buckets: text("Also the digests of this table's buckets.") },
+    query: { buckets: text("Also returns the digests of this table's buckets.") },
     answer: named("Digest", () =>
       z.object({
         cluster: cluster(),
         node: z.string(),
         digest: z.string(),
         tables: z.record(z.string(), z.string()),
-        holdings: counts().describe("By origin, the last version."),
-        gaps: z.int().describe("Versions known to be missing."),
+        holdings: counts().describe("The latest version that this agent has from each origin."),
+        gaps: z.int().describe("The number of versions that are known to be missing."),
         hlc: stamp(),
         quarantined: z.int(),
-        buckets: z.record(z.string(), z.string()).optional().describe("By number, without empty buckets."),
+        buckets: z
+          .record(z.string(), z.string())
+          .optional()
+          .describe("The digest of each non-empty bucket, by its number."),
       }),
     ),
   },
@@ -140,7 +154,10 @@ export const clusterRoutes = declare({
     at: "GET /v1/quarantine",
     summary: "Lists the changes that could not be applied, and why.",
     right: "read",
-    query: { limit: whole(`${QUARANTINE_PAGE.usual} when left out.`, 1, QUARANTINE_PAGE.max), after: AFTER },
+    query: {
+      limit: whole(`The most changes to return. Default: ${QUARANTINE_PAGE.usual}.`, 1, QUARANTINE_PAGE.max),
+      after: AFTER,
+    },
     answer: named("QuarantinePage", () => {
       const about = { reason: z.string(), tables: strings(), bytes: z.int(), written_ms: z.number() };
       const change = z.object({ origin: z.string(), version: z.int(), ...about });

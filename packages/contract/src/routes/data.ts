@@ -15,21 +15,21 @@ const STATEMENT_HINT =
 
 const CAUGHT_UP = {
   "patina-caught-up": oneOf(
-    "An agent that has not caught up then refuses, instead of saying so in this header.",
+    "Makes an agent that has not caught up reject the request. By default it responds, and sets this header to `false`.",
     "required",
   ),
 };
 
 const RESUMING = {
-  from: whole("The last change id that was seen.", 0),
-  skip_rows: flag("Changes only."),
-  marks: flag("A mark line follows wherever the rows are the query's result at one commit."),
+  from: whole("Resumes after the change with this id.", 0),
+  skip_rows: flag("Sends only changes, without the initial rows."),
+  marks: flag("Sends a mark line whenever the client's rows equal the query's result at one commit."),
   reset: flag("If the changes after `from` are gone, sends a reset line and all rows instead of status 404."),
 };
 
 const rejectedLine = named("RejectedLine", () =>
   z.object({
-    line: z.int().describe("From 1."),
+    line: z.int().describe("The line's number, counted from 1."),
     code: z.string(),
     detail: z.string(),
     hint: z.string(),
@@ -45,19 +45,19 @@ const WRITING_OBJECTS = {
   isRepeatable: false,
   query: {
     on_error: oneOf(
-      "For NDJSON: the first invalid line ends the load, or the answer lists invalid lines.",
+      "For NDJSON: `stop` ends the load at the first invalid line. `continue` skips invalid lines, and lists them in the response.",
       "stop",
       "continue",
     ),
     types: oneOf(
-      "sqlite: stores values as SQLite would, without the rule for each type of column.",
+      "`sqlite` stores values as SQLite would, without checking them against their column's type.",
       "checked",
       "sqlite",
     ),
   },
   headers: {
-    "if-match": text("The object's ETag, or * for an object that exists."),
-    "if-none-match": oneOf("Only creates the object.", "*"),
+    "if-match": text("Writes only if the object has this ETag, or with *, only if it exists."),
+    "if-none-match": oneOf("Writes only if the object does not exist yet.", "*"),
   },
   body: lazy(() => z.union([row().transform((one) => [one]), z.array(row()).min(1, "send at least one object")])),
   hint: "Send one JSON object of column names and values, or a list of such objects.",
@@ -71,7 +71,7 @@ const WRITING_OBJECTS = {
       versions: z.int().optional(),
       rows_rejected: z.int().optional().describe("This field and the next two come only with on_error=continue."),
       rejected: z.array(rejectedLine()).optional(),
-      left_out: z.int().optional().describe("Rejected lines that are not listed."),
+      left_out: z.int().optional().describe("The number of rejected lines that are not listed."),
     }),
   ),
 } as const;
@@ -100,7 +100,7 @@ const schemaChange = named("SchemaChange", () =>
     }),
     version: z.int(),
     applied: z.boolean(),
-    hash: z.string().describe("Of this agent's schema afterwards."),
+    hash: z.string().describe("The hash of this agent's schema after the request."),
     node: z.string(),
   }),
 );
@@ -133,7 +133,7 @@ export const dataRoutes = declare({
         schema: { type: "number", exclusiveMinimum: 0, maximum: 3600 },
       },
       scope: text(
-        "Only at a router: all, region:NAME or app:NAME asks these regions. The first column is then the region.",
+        "Only at a router: runs the query in the regions that all, region:NAME or app:NAME selects. The first column is then the region.",
       ),
     },
     headers: CAUGHT_UP,

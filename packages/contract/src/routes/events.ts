@@ -45,7 +45,7 @@ export const eventRoutes = declare({
     query: {
       since: text("A time with its zone, or an age such as 90s, 2h or 3d."),
       action: text("Only this action."),
-      limit: whole(`${EVENTS_PAGE.usual} when left out.`, 1, EVENTS_PAGE.max),
+      limit: whole(`The most events to return. Default: ${EVENTS_PAGE.usual}.`, 1, EVENTS_PAGE.max),
     },
     answer: named("Events", () => z.object({ events: z.array(event()) })),
   },
@@ -54,7 +54,9 @@ export const eventRoutes = declare({
     summary: "Records, under the caller's name, that a command has begun an operation or has ended it.",
     right: "write",
     isRepeatable: true,
-    headers: { [OPERATION_HEADER]: text("`id=…&reason=…`. Requests with one id, action and subject make one event.") },
+    headers: {
+      [OPERATION_HEADER]: text("`id=…&reason=…`. Requests with the same id, action and subject form one event."),
+    },
     body: lazy(() =>
       z.strictObject({
         action: z.enum(REPORTED),

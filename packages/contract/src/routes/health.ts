@@ -23,7 +23,7 @@ const workerReport = named("WorkerReport", () => {
   const host = z.object({
     node: z.string(),
     state: z.enum(Object.keys(HOST_STATES) as HostState[]),
-    forMs: z.number().nullable().describe("For how long its agent has run, or has been missed."),
+    forMs: z.number().nullable().describe("How long the host's agent has been running, or has been unreachable."),
     api: z.string().nullable(),
     version: z.string().nullable().describe("Null if its agent does not answer."),
   });
@@ -31,16 +31,16 @@ const workerReport = named("WorkerReport", () => {
     id: z.string(),
     app: z.string(),
     address: z.string(),
-    standing: z.string().describe("`passing`, `idle`, or the cause for which it gets no traffic."),
+    standing: z.string().describe("`passing`, `idle`, or the reason why the machine gets no traffic."),
   });
   return z.object({
     region: z.string(),
     worker: z.string(),
     hosts: z.array(host).describe("Every host that has had this name, the running one first."),
-    reasons: strings().describe("Why its agent is not ready."),
+    reasons: strings().describe("Why the worker's agent is not ready."),
     findings: z.array(z.object({ name: z.string(), severity: severity(), text: z.string() })),
     machines: z.array(machine),
-    leftOut: z.int().describe("Further machines."),
+    leftOut: z.int().describe("The number of machines that are not listed."),
   });
 });
 
@@ -54,14 +54,14 @@ export const healthRoutes = declare({
         "Only apps that are down, that are down or degraded (`unhealthy` or `hurt`), or that have just lost their last endpoint.",
         ...HEALTH_FILTERS,
       ),
-      contains: text("Only names with this text, in any case."),
+      contains: text("Only apps whose name contains this text, ignoring case."),
       app: text("Only this app."),
-      order: oneOf("`name` does not put the worst first.", "health", "name"),
-      limit: whole("Apps of a page.", 1, HEALTH_PAGE_MAX),
-      after: text("The last app of the page before."),
+      order: oneOf("`health` puts the least healthy apps first, and `name` sorts by name.", "health", "name"),
+      limit: whole("The most apps per page.", 1, HEALTH_PAGE_MAX),
+      after: text("The last app of the previous page."),
     },
     answer: named("AppHealth", () => {
-      const cause = z.string().optional().describe("Why no machine passes there.");
+      const cause = z.string().optional().describe("Why the app has no healthy machine in this region.");
       const regions = z.array(z.object({ region: z.string(), class: z.string(), cause }));
       return z.object({
         total: z.int(),
@@ -75,14 +75,14 @@ export const healthRoutes = declare({
   },
   listHurtApps: {
     at: "GET /v1/overview/hurt-apps",
-    summary: "Lists this region's apps that should run, and have no passing machine.",
+    summary: "Lists this region's apps that should be running, but have no healthy machine.",
     right: "read",
     guestsAt: "regional",
-    query: { own: flag("Counts at this agent, and does not ask the one in charge.") },
+    query: { own: flag("Counts at this agent, instead of asking the region's coordinator.") },
     answer: named("RegionHurtApps", () =>
       z.object({
         byCause: z.record(z.string(), strings()).describe(`Up to ${HURT_APPS_MAX} apps in all.`),
-        isWhole: z.boolean().describe("False beyond that limit, and while the agent is still counting."),
+        isWhole: z.boolean().describe("False if the list was truncated, or if the agent is still counting."),
       }),
     ),
   },
@@ -94,7 +94,7 @@ export const healthRoutes = declare({
     answer: named("RegionEmptiedApps", () =>
       z.object({
         apps: z.array(emptiedApp()).describe(`Up to ${EMPTIED_APPS_MAX} apps.`),
-        isWhole: z.boolean().describe("False beyond that limit, or if there were too many changes to read."),
+        isWhole: z.boolean().describe("False if the list was truncated, or if there were too many changes to read."),
         limitation: z.string().optional().describe("Why the history cannot show every such app."),
         coveredMs: z.number().describe("How much of the 15 minutes this agent's history covers."),
       }),
@@ -104,7 +104,7 @@ export const healthRoutes = declare({
     at: "GET /v1/overview/workers",
     summary: "Finds workers of all regions by a part of their name.",
     right: "read",
-    query: { contains: text("In any case.") },
+    query: { contains: text("The text that the name must contain, ignoring case.") },
     answer: named("FoundWorkers", () =>
       z.object({
         workers: z.array(z.object({ region: z.string(), worker: z.string(), state: z.string() })),

@@ -15,20 +15,25 @@ import { counts, indexGrade, location, NEWER, strings } from "../shapes/values.j
 const tileState = named("TileState", () =>
   z
     .enum(["alive", "suspect", "behind", "differs", "stopped", "dead"])
-    .describe("`behind`: its agent is not ready. `differs`: it has the reporting agent's versions, but other rows."),
+    .describe(
+      "`behind`: the worker's agent is not ready. `differs`: it has the same versions as the reporting agent, but different rows.",
+    ),
 );
 
 const reportFields = () => {
-  const isProblem = z.boolean().optional().describe(`It makes \`patina status\` fail. ${NEWER}`);
+  const isProblem = z.boolean().optional().describe(`True if the notice makes \`patina status\` fail. ${NEWER}`);
   const kind = { name: z.string().optional().describe(NEWER), severity: severity().optional() };
-  const agents = z.int().optional().describe("How many agents say so.");
+  const agents = z.int().optional().describe("The number of agents that report this notice.");
   const unwell = z.object({
     worker: z.string(),
     state: tileState(),
-    forMs: z.number().optional().describe("For how long it has been missed."),
-    reasons: strings().optional().describe("Why it is not ready."),
-    successor: z.string().optional().describe("Another host that runs with its name."),
-    removal: z.string().optional().describe("The command that removes only this host of a shared name."),
+    forMs: z.number().optional().describe("How long the worker has been unreachable."),
+    reasons: strings().optional().describe("Why the worker's agent is not ready."),
+    successor: z.string().optional().describe("Another host that is running under this worker's name."),
+    removal: z
+      .string()
+      .optional()
+      .describe("The command that removes only this host, if several hosts share the name."),
   });
   return {
     by: z.string(),
@@ -40,7 +45,9 @@ const reportFields = () => {
     checkpoints: z
       .object({ ageMs: z.number().nullable(), provedAgeMs: z.number().nullable(), waitingMs: waitingMs() })
       .nullable()
-      .describe("Null without an object store. An age is null without such a checkpoint."),
+      .describe(
+        "Null without an object store. `ageMs` is null without a checkpoint, and `provedAgeMs` without a test restore.",
+      ),
     routerHosts: strings()
       .optional()
       .describe(`The hosts of this cluster on which a router runs. Absent if they are not all known. ${NEWER}`),
@@ -52,7 +59,12 @@ const reportFields = () => {
       .array(z.int())
       .optional()
       .describe("On request: rows changed in each of the last seconds, the oldest first."),
-    events: z.array(event()).optional().describe(`With the workers, and of the routers: the latest events. ${NEWER}`),
+    events: z
+      .array(event())
+      .optional()
+      .describe(
+        `The latest events. They are included when the workers are requested, and in the routers' report. ${NEWER}`,
+      ),
   };
 };
 
@@ -69,9 +81,12 @@ const regionOverview = named("RegionOverview", () =>
     report: z
       .object({ ...reportFields(), ageMs: z.number(), tookMs: z.number() })
       .nullable()
-      .describe("The last report, even if the region has fallen silent since."),
+      .describe("The last report, even if the region has since become unreachable."),
     failure: z.string().nullable().describe("Why the last request for a report failed."),
-    waiting: z.string().optional().describe("Why agents without data wait, as they have noted in the store."),
+    waiting: z
+      .string()
+      .optional()
+      .describe("Why agents without data are waiting, according to their notes in the object store."),
     standalone: z.literal(true).optional().describe("The region is the whole fleet, so it sends no heartbeats."),
   }),
 );
@@ -86,12 +101,12 @@ const fleetOverview = named("FleetOverview", () =>
 );
 
 const restorePoints = named("RestorePoints", () => {
-  const isProved = z.boolean().describe("A test restore of it has succeeded.");
+  const isProved = z.boolean().describe("True if a test restore of this checkpoint has succeeded.");
   const point = z.object({ id: z.string(), atMs: z.number(), generation: z.int(), isBase: z.boolean(), isProved });
   return z.object({
-    nowMs: z.number().describe("By the object store's clock, like the points."),
+    nowMs: z.number().describe("The current time by the object store's clock, which also dates the restore points."),
     total: z.int(),
-    points: z.array(point).describe("A selection, the oldest first."),
+    points: z.array(point).describe("A selection of the restore points, oldest first."),
     lastDrill: z.object({ tookMs: z.number(), bytes: z.int() }).nullable(),
   });
 });
@@ -99,7 +114,7 @@ const restorePoints = named("RestorePoints", () => {
 const restoreSizes = named("RestoreSizes", () =>
   z.object({
     checkpoint: z.string(),
-    checkpoints: z.int().describe("A base and the deltas after it."),
+    checkpoints: z.int().describe("The number of checkpoints to fetch: a base and the deltas after it."),
     bytes: z.int(),
     storedBytes: z.int(),
   }),
@@ -108,15 +123,19 @@ const restoreSizes = named("RestoreSizes", () =>
 const restorePreview = named("RestorePreview", () =>
   z.object({
     ...restoreSizes().shape,
-    beyond: counts().nullable().describe("By table, the rows that were written since. Null while the region is down."),
+    beyond: counts()
+      .nullable()
+      .describe(
+        "The number of rows in each table that were written since the checkpoint. Null while the region is down.",
+      ),
   }),
 );
 
 export const pageRoutes = declare({
-  getRoot: { at: "GET /", summary: "Leads to the web page at /ui/.", right: "public", status: 302 },
+  getRoot: { at: "GET /", summary: "Redirects to the dashboard at /ui/.", right: "public", status: 302 },
   getPageFile: {
     at: "GET /ui/*",
-    summary: "Serves the web page, whose files have no data.",
+    summary: "Serves the dashboard's static files, which contain no data about the fleet.",
     right: "public",
     gives: "text/html",
   },
@@ -157,7 +176,7 @@ export const pageRoutes = declare({
     guestsAt: "regional",
     query: {
       workers: flag("Lists every worker."),
-      named: text("Lists only a few workers, whose names have this text."),
+      named: text("Lists only a few workers whose names contain this text."),
     },
     answer: clusterReport,
   },

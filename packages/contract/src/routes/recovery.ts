@@ -17,7 +17,7 @@ export const REWRITE_ROWS_MAX = 250;
 const level = named("CheckpointLevel", () =>
   z
     .enum(["base", "d2", "d1", "d0"])
-    .describe("A base is a full image. The others are deltas, and `d0` is the shortest."),
+    .describe("A base is a full checkpoint. The other levels are deltas, of which `d0` has the shortest interval."),
 );
 
 const chunk = () =>
@@ -40,13 +40,16 @@ const manifest = named("Manifest", () =>
     parent: z.string().nullable().describe("The checkpoint that a delta applies to."),
     takenAtMs: z.int(),
     by: z.object({ node: z.string(), origin: z.string(), authority: z.string().optional() }),
-    app: z.string().describe("The release of Patina that took it."),
+    app: z.string().describe("The release of Patina that took the checkpoint."),
     schema: z.object({ hash: z.string(), sql: z.string() }),
     holdings: z.record(z.string(), z.string()).describe("The versions held of each origin, such as `1-4,7`."),
     hlc: stamp(),
     digest: z.string(),
     tables: z.record(z.string(), z.object({ rows: z.int().nullable(), digest: z.string() })),
-    scrubbed: z.literal(true).optional().describe("The taker of this base has hashed each of its rows."),
+    scrubbed: z
+      .literal(true)
+      .optional()
+      .describe("Set if the agent that took this base has recomputed the hash of every row."),
     content: z.object({ bytes: z.int(), sha256: z.string(), chunks: z.array(chunk()) }),
   }),
 );
@@ -59,18 +62,20 @@ const rewriteBatch = lazy(() => {
   const rewritten = z.strictObject({
     values: z
       .base64()
-      .describe("In the order of `columns` and in the encoding of changes: JSON cannot tell 1 from 1.0."),
+      .describe(
+        "The row's values in the order of `columns`. They use the binary encoding of changes, because JSON cannot tell 1 from 1.0.",
+      ),
     deleted: z.boolean(),
     unless_after: z
       .string()
       .regex(/^\d{1,20}$/)
-      .describe("The row is left alone if it was written or deleted after this stamp."),
+      .describe("The row is left alone if it was written or deleted after this timestamp."),
   });
   return z.strictObject({
     generation: z.int(),
     table: z.string().min(1),
     columns: strings(),
-    stand_in: z.boolean().describe("Writes for owners that have no running agent."),
+    stand_in: z.boolean().describe("Whether this agent writes on behalf of owners that have no running agent."),
     rows: z.array(rewritten).max(REWRITE_ROWS_MAX),
   });
 });
@@ -87,7 +92,8 @@ export const recoveryRoutes = declare({
   },
   createCheckpoint: {
     at: "POST /v1/checkpoints",
-    summary: "Takes a base now. A second request takes another, which shares its unchanged objects within a day.",
+    summary:
+      "Takes a full checkpoint now. A second request takes another, which shares unchanged objects with the first within a day.",
     right: "operate",
     isRepeatable: true,
     status: 201,
@@ -104,7 +110,7 @@ export const recoveryRoutes = declare({
     summary: "Checks that a checkpoint can be restored.",
     right: "operate",
     isRepeatable: true,
-    query: { data: flag("false: checks only the manifest.") },
+    query: { data: flag("If false, checks only the manifest.") },
     answer: named("Verified", () =>
       z.object({
         chain: z.array(manifest()).optional().describe("The checkpoints to restore in order, unless one is damaged."),
@@ -162,16 +168,18 @@ export const recoveryRoutes = declare({
   },
   stepStoreMove: {
     at: "POST /v1/store-moves",
-    summary: "Takes this agent's step in a move to another checkpoint store.",
+    summary: "Performs this agent's part of one step of a move to another checkpoint store.",
     right: "operate",
     isRepeatable: true,
     body: named("StoreMoveStep", () =>
       z.strictObject({
         step: z
           .enum(["check", "pause", "switch"])
-          .describe("`check` writes to the new store. The others need the mark in the agent's own."),
+          .describe(
+            "`check` writes to the new store. The other steps require that the move is recorded in the agent's current store.",
+          ),
         store: z.string().describe("The new store's URL."),
-        key: z.string().optional().describe("The text of its key file."),
+        key: z.string().optional().describe("The content of the new store's key file."),
       }),
     ),
     hint: "Use `patina fleet move-store URL`.",
@@ -181,7 +189,7 @@ export const recoveryRoutes = declare({
   },
   getPendingRestore: {
     at: "GET /v1/generation",
-    summary: "Asks the store for a restore or a rollback that this agent has yet to follow.",
+    summary: "Checks the object store for a restore or a rollback that this agent has not applied yet.",
     right: "read",
     answer: named("PendingRestore", () =>
       z.object({
@@ -200,7 +208,7 @@ export const recoveryRoutes = declare({
   },
   rewrite: {
     at: "POST /v1/rewrites",
-    summary: "Gives rows an earlier state, each unless it has a newer write.",
+    summary: "Reverts rows to an earlier state, except those that have a newer write.",
     right: "write",
     isRepeatable: true,
     body: rewriteBatch,
@@ -208,28 +216,31 @@ export const recoveryRoutes = declare({
     answer: named("Rewritten", () => {
       const left = z.object({ row: z.int(), why: z.enum(["newer", "refused"]), detail: z.string().optional() });
       return z.object({
-        left: z.array(left).describe("The rows without the wanted state, by their place in the batch."),
+        left: z.array(left).describe("The rows that were not reverted, by their position in the batch."),
       });
     }),
   },
   listSalvage: {
     at: "GET /v1/salvage",
-    summary: "Lists the salvage files that wait for an operator.",
+    summary: "Lists the files of saved rows that are waiting for an operator's decision.",
     right: "read",
     answer: named("SalvageFiles", () => {
       const file = z.object({
         id: z.string().describe("The SHA-256 of its content, so that a copy of the file has the same id."),
         path: z.string(),
         bytes: z.int(),
-        rollback: z.int().nullable().describe("The generation that an operator opened; null if the agent acted alone."),
+        rollback: z
+          .int()
+          .nullable()
+          .describe("The generation that an operator's restore started. Null if the agent restored on its own."),
       });
       return z.object({ files: z.array(file) });
     }),
   },
-  getSalvage: { at: "GET /v1/salvage/:id", summary: "Reads a salvage file.", right: "read", gives: NDJSON },
+  getSalvage: { at: "GET /v1/salvage/:id", summary: "Reads a file of saved rows.", right: "read", gives: NDJSON },
   dismissSalvage: {
     at: "DELETE /v1/salvage/:id",
-    summary: "Stops reporting a salvage file, which stays on the disk.",
+    summary: "Stops reporting a file of saved rows. The file stays on the disk.",
     right: "operate",
     isRepeatable: true,
     answer: named("Dismissed", () => z.object({ dismissed: z.string() })),

@@ -49,7 +49,7 @@ const switches = named("Switches", () => z.object(switchFields()));
 
 const regionHealth = () => ({
   grade: indexGrade(),
-  ageMs: z.number().describe("Since its last heartbeat."),
+  ageMs: z.number().describe("The time since the region's last heartbeat."),
   rttMs: z.number().nullable(),
   circuit: z.enum(["open", "closed"]).describe("`open`: this router does not reach the region."),
 });
@@ -66,8 +66,8 @@ const indexPage = named("IndexPage", () =>
 
 /** For an audit, a region's index rows are divided into parts by a hash of the app's name. */
 const OF_PARTS = {
-  region: text("Whose."),
-  count: whole("Into how many parts the rows are divided: a power of two.", 1, INDEX_PARTS_MAX),
+  region: text("The region's name."),
+  count: whole("The number of parts into which the rows are divided. It must be a power of two.", 1, INDEX_PARTS_MAX),
 };
 
 const quarantinedRow = named("QuarantinedRow", () =>
@@ -140,7 +140,7 @@ const explanation = named("Explanation", () => {
     generation: z.int().nullable(),
     ...regionHealth(),
     says: regionExplanation().nullable(),
-    problem: z.string().optional().describe("Why the region says nothing."),
+    problem: z.string().optional().describe("Why the region could not be asked."),
   });
   const verdict = z.object({ result: result(), complete: z.boolean(), missing: z.array(missingRegion()) });
   return z.object({ app: z.string(), verdict, router, regions: z.array(region) });
@@ -172,27 +172,30 @@ export const tierRoutes = declare({
         isPublishing: z.boolean(),
         transitions: z.int().describe("Published changes."),
         repaired: z.int().describe("Rows that an audit found missing, wrong, or of an older generation."),
-        held: z.int().describe("Removals that wait for a confirmation."),
+        held: z.int().describe("Withdrawals of apps that are waiting for an operator's confirmation."),
         published: z.int(),
         unanswered: z.int(),
         waiting: z.int(),
         doubts: z.int(),
         examined: z.int(),
         audits: z.int().optional().describe(`Audits that have compared the whole index. ${NEWER}`),
-        keepsSummary: z.boolean().optional().describe(`It publishes, or is among the next agents to do so. ${NEWER}`),
+        keepsSummary: z
+          .boolean()
+          .optional()
+          .describe(`Whether this agent is the publisher, or one of the next in line. ${NEWER}`),
       }),
     ),
   },
   confirmWithdrawals: {
     at: "POST /v1/border/withdrawals/confirm",
-    summary: "Confirms that many apps are gone, and publishes it.",
+    summary: "Confirms that many apps are really gone, and withdraws them from the index.",
     right: "operate",
     isRepeatable: false,
     answer: named("Confirmed", () => z.object({ confirmed: z.int() })),
   },
   introduceRouters: {
     at: "POST /v1/border/routers",
-    summary: "Takes the addresses of the running routers, for an agent that reaches none.",
+    summary: "Receives the addresses of the running routers, for an agent that cannot reach any.",
     right: "member",
     guestsAt: "regional",
     isRepeatable: true,
@@ -201,7 +204,7 @@ export const tierRoutes = declare({
   },
   reportDoubts: {
     at: "POST /v1/border/doubts",
-    summary: "Takes a router's report of invalid rows of this region.",
+    summary: "Receives a router's report of wrong index rows for this region.",
     right: "member",
     guestsAt: "regional",
     isRepeatable: true,
@@ -209,11 +212,13 @@ export const tierRoutes = declare({
       const doubt = z.object({ app: z.string().max(TEXT_MAX).nullable(), reason: z.string().max(TEXT_MAX) });
       return z.object({ rows: z.array(doubt).max(DOUBTS_MAX) });
     }),
-    answer: named("DoubtsTaken", () => z.object({ taken: z.boolean().describe("This agent publishes.") })),
+    answer: named("DoubtsTaken", () =>
+      z.object({ taken: z.boolean().describe("True if this agent is the publisher, and will repair the rows.") }),
+    ),
   },
   publish: {
     at: "POST /v1/placements",
-    summary: "Takes a region's signed placement rows.",
+    summary: "Receives a region's signed index rows.",
     ...FROM_BORDERS,
     body: lazy(() =>
       z.strictObject({
@@ -222,7 +227,9 @@ export const tierRoutes = declare({
         rows: z
           .array(z.unknown())
           .max(PUBLISHED_ROWS_MAX)
-          .describe("{app, class, high_water}. Each row is judged alone, so that one bad name holds up no other app."),
+          .describe(
+            "{app, class, high_water}. Rows are validated individually, so one invalid name does not block other apps.",
+          ),
       }),
     ),
     answer: named("Published", () =>
@@ -231,7 +238,7 @@ export const tierRoutes = declare({
   },
   heartbeat: {
     at: "POST /v1/regions/:region",
-    summary: "Takes a region's signed heartbeat.",
+    summary: "Receives a region's signed heartbeat.",
     ...FROM_BORDERS,
     body: lazy(() =>
       z.strictObject({
@@ -255,12 +262,16 @@ export const tierRoutes = declare({
     summary: "Lists a region's rows in the index, in pages.",
     right: "read",
     guestsAt: "global",
-    query: { region: text("Whose."), withdrawn: flag("The first page also lists withdrawn rows."), after: AFTER },
+    query: {
+      region: text("The region's name."),
+      withdrawn: flag("The first page also lists withdrawn rows."),
+      after: AFTER,
+    },
     answer: indexPage,
   },
   sumPlacements: {
     at: "GET /v1/placements/sums",
-    summary: "Sums a region's rows in the index by part, for its border's audit.",
+    summary: "Returns a checksum for each part of a region's index rows, for its publisher's audit.",
     right: "read",
     guestsAt: "global",
     query: OF_PARTS,
@@ -294,19 +305,26 @@ export const tierRoutes = declare({
         generation: z.int(),
         heartbeatMs: z.number(),
         apps: z.int(),
-        apis: strings().describe("Some of its agents, the publishing one first."),
+        apis: strings().describe("The URLs of some of the region's agents, with the publisher first."),
         solePublisherMs: z
           .int()
           .optional()
-          .describe("For how long this router has heard only that publisher, and most routers."),
-        rival: z.string().optional().describe("An agent that takes turns with that publisher, as in a partition."),
+          .describe(
+            "How long this router has had heartbeats from only that publisher, while it could reach most routers.",
+          ),
+        rival: z
+          .string()
+          .optional()
+          .describe("Another agent whose heartbeats alternate with the publisher's, as in a network partition."),
         location: location().optional(),
-        trusted: z.boolean().optional().describe("This router has the region's authority."),
+        trusted: z.boolean().optional().describe("Whether this router has the region's CA."),
         ...regionHealth(),
       });
       const roll = z
         .object({ nodes: strings(), isWhole: z.boolean().describe("False just after the router's start.") })
-        .describe("For a worker: the agents of its region that have asked here in the last ten seconds.");
+        .describe(
+          "Sent only to workers: the agents of their region that have called this route in the last ten seconds.",
+        );
       return z.object({ regions: z.array(region), roll: roll.optional() });
     }),
   },
@@ -319,7 +337,7 @@ export const tierRoutes = declare({
   },
   listMapQuarantine: {
     at: "GET /v1/map/quarantine",
-    summary: "Lists quarantined rows, which placements ignore, and why.",
+    summary: "Lists the quarantined index rows, which lookups ignore, with the reasons.",
     right: "read",
     answer: named("MapQuarantine", () => z.object({ rows: z.array(quarantinedRow()) })),
   },

@@ -13,10 +13,12 @@ export const TIMELINE_PAGE = { usual: 30, max: 1000 } as const;
 
 const entry = named("TimelineEntry", () =>
   z.object({
-    at: z.string().describe("In ISO 8601. Of merged changes, the latest."),
+    at: z.string().describe("The time in ISO 8601. If several changes were merged, it is that of the latest."),
     cluster: z.string(),
     kind: z.enum(TIMELINE_KINDS),
-    action: z.string().describe("That of an event; `down` or `return` of a worker or region; `change` of an app."),
+    action: z
+      .string()
+      .describe("An event's action, `down` or `return` for a worker or region, or `change` for an app."),
     subject: z.string(),
     detail: z.string().optional(),
     names: z.array(z.string()).optional().describe("All workers or regions of the entry."),
@@ -27,20 +29,23 @@ const entry = named("TimelineEntry", () =>
 export const timelineRoutes = declare({
   getTimeline: {
     at: "GET /v1/timeline",
-    summary: "Lists operations, outages and changed apps, the newest first: of the fleet at a router, or of a region.",
+    summary:
+      "Lists operations, outages and changed apps, newest first. A router covers the fleet, and a worker its region.",
     right: "read",
     guestsAt: "regional",
     query: {
       since: text("A time with its zone, or an age such as 90s, 2h or 3d. Default: 1h."),
-      limit: whole(`Entries of each kind; ${TIMELINE_PAGE.usual} when left out.`, 1, TIMELINE_PAGE.max),
+      limit: whole(`The most entries of each kind. Default: ${TIMELINE_PAGE.usual}.`, 1, TIMELINE_PAGE.max),
     },
     answer: named("Timeline", () => {
       const lacks = z.array(z.object({ cluster: z.string(), reason: z.string() }));
       return z.object({
         entries: z.array(entry()),
-        more: z.partialRecord(z.enum(TIMELINE_KINDS), z.int()).describe("At least so many earlier ones are left out."),
-        missing: lacks.describe("Regions that gave no answer."),
-        gaps: lacks.describe("Regions that do not know all changes of apps in that time."),
+        more: z
+          .partialRecord(z.enum(TIMELINE_KINDS), z.int())
+          .describe("For each kind, a lower bound on the number of earlier entries that were omitted."),
+        missing: lacks.describe("Regions that did not respond."),
+        gaps: lacks.describe("Regions whose history of app changes is incomplete for this period."),
       });
     }),
   },

@@ -23,7 +23,11 @@ const PROBLEMS_MAX = 20;
 
 const DRAINING = {
   isRepeatable: true,
-  query: { wait_ms: amount(`Waits up to this long, at most ${DRAIN_WAIT_MS_MAX}, until the lists have followed.`) },
+  query: {
+    wait_ms: amount(
+      `Waits up to this long, at most ${DRAIN_WAIT_MS_MAX}, until the machines have left all endpoint lists.`,
+    ),
+  },
 } as const;
 
 const progress = () => ({
@@ -36,7 +40,9 @@ const progress = () => ({
   silent: z
     .object({ apis: strings(), path: z.string() })
     .optional()
-    .describe("Members that count as dead, and the path at which the caller can ask them whether they have the order."),
+    .describe(
+      "Members that count as dead, and the path at which the client can ask them whether they know of the drain.",
+    ),
 });
 
 const workerFields = () => ({
@@ -55,11 +61,11 @@ const workerFields = () => ({
   avoided: z
     .string()
     .optional()
-    .describe("Why its machines yield to others of the region: `late`, `returning` or `flapping`."),
+    .describe("Why endpoint lists prefer the region's other machines: `late`, `returning` or `flapping`."),
   registrars: z
     .record(z.string(), z.enum(["running", "silent"]))
     .describe("The leases of its registrars and schedulers."),
-  transfer: z.literal(true).optional().describe("An operator has begun to take it to another region."),
+  transfer: z.literal(true).optional().describe("Set while an operator is moving the worker to another region."),
 });
 
 const regionFields = () => ({
@@ -69,7 +75,11 @@ const regionFields = () => ({
 });
 
 const workerState = named("Worker", () =>
-  z.object({ ...workerFields(), apps: strings().optional().describe("With `apps`."), ...progress() }),
+  z.object({
+    ...workerFields(),
+    apps: strings().optional().describe("The worker's apps, if the request has `apps`."),
+    ...progress(),
+  }),
 );
 
 const removedWorker = named("RemovedWorker", () => z.object({ ...workerFields(), evicted: z.int(), rows: z.int() }));
@@ -77,7 +87,7 @@ const removedWorker = named("RemovedWorker", () => z.object({ ...workerFields(),
 const regionState = named("Region", () =>
   z.object({
     ...regionFields(),
-    cut_off: z.boolean().optional().describe("When read: this agent may lack changes of its region."),
+    cut_off: z.boolean().optional().describe("Only for GET: true if this agent may be missing changes of its region."),
     ...progress(),
   }),
 );
@@ -91,7 +101,7 @@ const registrarReport = lazy(() => {
   });
 });
 
-const LEASE_QUERY = { worker: text("Refuses the request unless this is that worker's agent.") } as const;
+const LEASE_QUERY = { worker: text("Rejects the request unless it has reached this worker's agent.") } as const;
 
 const leased = named("Leased", () => z.object({ worker: z.string() }));
 
@@ -162,12 +172,12 @@ export const workerRoutes = declare({
     at: "GET /v1/workers/:name",
     summary: "Shows whether a worker's machines get traffic.",
     right: "read",
-    query: { apps: flag("Lists their apps.") },
+    query: { apps: flag("Also lists the apps that have machines on the worker.") },
     answer: workerState,
   },
   drainWorker: {
     at: "POST /v1/workers/:name/drain",
-    summary: "Takes a worker's machines out of all lists.",
+    summary: "Takes a worker's machines out of all endpoint lists.",
     right: "operate",
     ...DRAINING,
     answer: workerState,
@@ -196,7 +206,7 @@ export const workerRoutes = declare({
   },
   adoptMachines: {
     at: "POST /v1/workers/:name/former-hosts/adopt",
-    summary: "Lets a worker's present host vouch for the machines of former hosts with its name.",
+    summary: "Makes a worker's current host take over the machines of former hosts with its name.",
     right: "operate",
     isRepeatable: true,
     answer: workerState,
@@ -236,7 +246,7 @@ export const workerRoutes = declare({
   },
   drainRegion: {
     at: "POST /v1/region/drain",
-    summary: "Takes the region's machines out of all lists.",
+    summary: "Takes the region's machines out of all endpoint lists.",
     right: "operate",
     ...DRAINING,
     answer: regionState,
@@ -250,7 +260,7 @@ export const workerRoutes = declare({
   },
   setAutoRemove: {
     at: "PUT /v1/region/auto-remove",
-    summary: "Removes workers that stay away for so long, or with null never.",
+    summary: "Sets how long a worker may stay away before it is removed automatically. Null turns this off.",
     right: "operate",
     isRepeatable: true,
     body: lazy(() => z.strictObject({ after_seconds: z.int().min(AWAY_SECONDS_MIN).max(AWAY_SECONDS_MAX).nullable() })),
@@ -271,7 +281,9 @@ export const workerRoutes = declare({
     summary: "Releases a lease, without deleting rows.",
     query: {
       ...LEASE_QUERY,
-      force: flag("Also releases a scheduler's expired lease that still covers rows, which then pass again."),
+      force: flag(
+        "Also releases a scheduler's expired lease that still covers machines, which then count as healthy again.",
+      ),
     },
     right: "write",
     isRepeatable: true,

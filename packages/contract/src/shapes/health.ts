@@ -22,13 +22,16 @@ export const reportedFinding = named("Finding", () =>
 );
 
 export const waitingMs = lazy(() =>
-  z.number().optional().describe(`For how long changes have waited for a checkpoint. 0 if none waits. ${NEWER}`),
+  z
+    .number()
+    .optional()
+    .describe(`How long changes have been waiting for a checkpoint, or 0 if all are backed up. ${NEWER}`),
 );
 
 const someApps = named("SomeApps", () =>
   z.object({
     count: z.int(),
-    names: strings().describe("The first few."),
+    names: strings().describe("The names of the first few apps."),
     causes: z.array(z.object({ region: z.string(), cause: z.string(), apps: z.int() })),
   }),
 );
@@ -36,7 +39,7 @@ const someApps = named("SomeApps", () =>
 export const emptiedApp = named("EmptiedApp", () =>
   z.object({
     app: z.string(),
-    agoMs: z.number().describe("Since it lost its last endpoint."),
+    agoMs: z.number().describe("The time since the app lost its last endpoint."),
     deleted: z.int().describe("Machines that were deleted."),
     stopped: z.int().describe("Machines that left the state that receives traffic."),
     addressChanged: z.int().describe("Machines whose address became empty or invalid."),
@@ -57,11 +60,11 @@ const emptiedApps = named("EmptiedApps", () =>
 
 export const hurtApps = named("HurtApps", () =>
   z.object({
-    down: someApps().describe("Apps that should run, and have no passing machine in any region."),
-    degraded: someApps().describe("Apps without a passing machine in one region, which another region serves."),
+    down: someApps().describe("Apps that should be running, but have no healthy machine in any region."),
+    degraded: someApps().describe("Apps that have no healthy machine in some region, but are served by another."),
     emptied: emptiedApps()
       .optional()
       .describe(`Apps that have lost their last endpoint in the past 15 minutes. ${NEWER}`),
-    uncounted: strings().describe("Regions whose hurt apps are not all known, so both counts may be too low."),
+    uncounted: strings().describe("Regions whose unhealthy apps are not all known, so both counts may be too low."),
   }),
 );

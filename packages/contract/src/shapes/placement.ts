@@ -18,18 +18,23 @@ const out = named("Out", () =>
   z
     .object({
       drained: z.literal(true).optional().describe("The whole region is drained."),
-      workers: z.record(z.string(), bar()).optional().describe("Workers whose machines are in no list."),
-      registrars: strings().optional().describe("Silent registrars, as the beginnings of their rows' ids."),
+      workers: z
+        .record(z.string(), bar())
+        .optional()
+        .describe("Workers whose machines are excluded from all endpoint lists."),
+      registrars: strings()
+        .optional()
+        .describe("The id prefixes of the machines whose registrar's or scheduler's lease has expired."),
       former: z
         .record(z.string(), z.record(z.string(), z.literal(true)))
         .optional()
         .describe("By worker, the ids of machines that came from a former host of that name."),
-      departed: strings().optional().describe("Silent workers that have been gone for over an hour."),
+      departed: strings().optional().describe("Workers that have been unreachable for over an hour."),
       unconfirmed: z
         .record(z.string(), z.string())
         .optional()
         .describe(
-          "Running workers whose machines yield to others of the region, each with the cause: `late`, `returning` or `flapping`.",
+          "Running workers that are avoided in favour of the region's other machines, each with the cause: `late`, `returning` or `flapping`.",
         ),
       checks: z.record(z.string(), z.string()).optional().describe("By id, the failed check of a stopped machine."),
     })
@@ -58,7 +63,9 @@ export const circumstances = () => ({
   hosts: z
     .record(z.string(), z.record(z.string(), z.enum(["dead", "left"])))
     .optional()
-    .describe("By column, the workers in it that are down or drained. `endpoints` takes them into account."),
+    .describe(
+      "The workers that are down or drained, grouped by the column that names them. `endpoints` takes them into account.",
+    ),
   out: out().optional(),
   moves: z
     .record(z.string(), moveNote())
@@ -71,7 +78,7 @@ const placedRegion = named("PlacedRegion", () =>
     region: z.string(),
     class: placementClass().optional().describe("From the index; absent when only the region reports the app."),
     grade: z.enum(["live", "fresh", "stale", "expired"]),
-    ageMs: z.int().min(0).describe("Rounded up. 0 if the region has just confirmed it."),
+    ageMs: z.int().min(0).describe("The age of the data, rounded up. It is 0 if the region has just confirmed it."),
     source: z
       .enum(["region", "kept", "index"])
       .describe("The source: the region now, an earlier answer of the region, or the index."),
@@ -80,7 +87,9 @@ const placedRegion = named("PlacedRegion", () =>
       .int()
       .positive()
       .optional()
-      .describe("Further machines of the region. `/instances` at one of its agents lists them in pages."),
+      .describe(
+        "The number of machines that were omitted. `/instances` at one of the region's agents lists them in pages.",
+      ),
     shortened: z
       .literal(true)
       .optional()
@@ -95,13 +104,13 @@ const placedRegion = named("PlacedRegion", () =>
       .enum(["lost", "returning"])
       .optional()
       .describe(
-        "`lost`: not heard for 10 s. `returning`: heard again, for less than a minute. Both rank behind live regions.",
+        "`lost`: unreachable for 10 s. `returning`: reachable again for less than a minute. Both rank behind live regions.",
       ),
     minority: z
       .literal(true)
       .optional()
       .describe(
-        "Less than half of its agents is left. It keeps its rank although `contact` says `returning`, and spills.",
+        "Less than half of the region's agents are left. It keeps its rank although `contact` says `returning`, and excess traffic spills to other regions.",
       ),
     nearerThan: strings()
       .optional()
@@ -143,7 +152,7 @@ export const placement = named("Placement", () =>
     endpoints: z
       .array(endpoint())
       .optional()
-      .describe("Where to connect: the started machines that pass. Absent if no region has told its machines."),
+      .describe("Where to connect: the healthy machines. Absent if no region has reported its machines."),
     hasWaited: z.boolean().optional().describe("With `wait`: whether a region with that write has answered."),
   }),
 );
@@ -152,7 +161,7 @@ export const endpointList = named("EndpointList", () =>
   z.object({
     app: z.string(),
     result: result(),
-    complete: z.boolean().describe("Whether every region that has the app sends its changes."),
+    complete: z.boolean().describe("Whether changes are arriving from every region that has the app."),
     endpoints: z
       .array(endpoint())
       .optional()
@@ -169,7 +178,9 @@ export const instancesFields = () => ({
   region: z.string(),
   generation: z.int(),
   class: placementClass(),
-  age_ms: z.number().describe("More than 0 while this agent may lack changes of the app: it has all that are older."),
+  age_ms: z
+    .number()
+    .describe("This agent has all changes of the app that are older than this. It is 0 if the agent is up to date."),
   machines: z.array(row()).describe("Started machines come first."),
   left_out: z.int().optional(),
   ...circumstances(),
@@ -179,8 +190,11 @@ export const keepAlive = named("KeepAlive", () => z.strictObject({}).describe("K
 
 export const watchLine = named("WatchLine", () => {
   const after = {
-    token: z.string().describe("For `from`."),
-    endpoints: z.array(endpoint()).optional().describe("As at `/endpoints`, without a lost region beside a live one."),
+    token: z.string().describe("Pass it as `from` to resume the watch after this line."),
+    endpoints: z
+      .array(endpoint())
+      .optional()
+      .describe("As at `/endpoints`, but a lost region is omitted while a live one is listed."),
     complete: z.boolean().optional().describe("As at `/endpoints`."),
   };
   const snapshot = z.object({
@@ -194,7 +208,7 @@ export const watchLine = named("WatchLine", () => {
     z.object({ snapshot, token: after.token }),
     z.object({ region: placedRegion(), ...after }).describe("The new state of one region."),
     z.object({ gone: z.string(), ...after }).describe("This region no longer has the app."),
-    z.object({ lagged: z.int() }).describe("The watcher has missed so many changes. A snapshot follows."),
+    z.object({ lagged: z.int() }).describe("The number of changes that the client has missed. A snapshot follows."),
     z.object({ reset: z.string() }).describe("`from` is unknown here. A snapshot follows."),
     z
       .object({ ageMs: z.number().optional(), openMs: z.int() })

@@ -33,7 +33,7 @@ export const queryLine = named("QueryLine", () =>
     z.object({
       eoq: z.object({
         time: z.number(),
-        answered: strings().optional().describe("With `scope`: the regions whose rows are whole."),
+        answered: strings().optional().describe("With `scope`: the regions that have returned all their rows."),
         missing: z.array(missingRegion()).optional(),
       }),
     }),

@@ -15,7 +15,7 @@ export const counts = lazy(() => z.record(z.string(), z.int()));
 /** A database row, as values by column name. */
 export const row = lazy(() => z.record(z.string(), z.unknown()));
 
-export const stamp = lazy(() => z.string().describe("A stamp of the hybrid clock, in decimal."));
+export const stamp = lazy(() => z.string().describe("A timestamp of the hybrid logical clock, in decimal."));
 
 export const time = lazy(() => z.string().describe("ISO 8601, in UTC."));
 

@@ -101,8 +101,8 @@ export class Access implements AccessPort {
       onUsed: (used) => endings.note(used),
       now: systemNow,
       onRefused: (code) => metrics.onApiRefused(code),
-      onUnfit: (caller) => log.warn(caller, "a caller of the API would be refused if api.access were enforce"),
-      onOperated: (operated) => log.info({ audit: operated }, "a request that needs the right operate"),
+      onUnfit: (caller) => log.warn(caller, "a caller of the API would be rejected if api.access were enforce"),
+      onOperated: (operated) => log.info({ audit: operated }, "a request that needs the operate permission"),
     });
     metrics.watchUnfitCallers(() => this.unfit.list().length);
   }
@@ -141,7 +141,7 @@ export class Access implements AccessPort {
     // This error code makes commands and routers fail over to another agent.
     return new AppError(
       "agent-unreachable",
-      `the host of ${config.worker ?? `node ${node}`} was revoked, and serves nobody`,
+      `the host of ${config.worker ?? `node ${node}`} was revoked, so its agent no longer serves requests`,
       {
         hint: "Stop its agent. To use that host again, delete its data directory and join it as a new host.",
       },
@@ -155,9 +155,13 @@ export class Access implements AccessPort {
   /** Records the hosts that another cluster has revoked. Throws `too-many` if that cluster exceeds its limit. */
   async learnRevoked(cluster: string, nodes: readonly string[], by: string): Promise<void> {
     if (new Set([...this.revocations.hostsOf(cluster), ...nodes]).size > LEARNED_PER_CLUSTER_MAX) {
-      throw new AppError("too-many", `other clusters learn of ${LEARNED_PER_CLUSTER_MAX} revoked hosts of ${cluster}`, {
-        hint: `Run \`patina revoke\` with an identity of each cluster, or replace the authority: \`patina fleet rotate ${clusterFlag(cluster)}\`.`,
-      });
+      throw new AppError(
+        "too-many",
+        `other clusters accept at most ${LEARNED_PER_CLUSTER_MAX} revoked hosts of ${cluster}`,
+        {
+          hint: `Run \`patina revoke\` with an identity of each cluster, or replace the CA: \`patina fleet rotate ${clusterFlag(cluster)}\`.`,
+        },
+      );
     }
     const rows = this.revocations.adding(
       nodes.map((node) => hostId(cluster, node)),
@@ -199,7 +203,7 @@ export class Access implements AccessPort {
       const missing = [...revocations.look(), ...revocations.adding(driver.isShutOut ? [this.#host] : [], "a peer")];
       if (missing.length > 0) await this.#commit(missing);
     };
-    const onError = (thrown: unknown): void => log.warn({ error: messageOf(thrown) }, "cannot keep the revocations");
+    const onError = (thrown: unknown): void => log.warn({ error: messageOf(thrown) }, "cannot save the revocations");
     this.#stops.push(everySeconds(LOOK_EVERY_SECONDS, () => void look().catch(onError)));
   }
 

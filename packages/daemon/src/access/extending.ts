@@ -31,8 +31,8 @@ export function extensionFor(token: Extendable, wanted: WantedExtension, rules: 
   // The signature is stored even if it is not needed now, because `api.signed_operators` may be enabled later.
   const extension = { expiresMs: at + seconds * 1000, at, grant: signed };
   if (extension.expiresMs < endMs) {
-    throw new AppError("bad-request", `the token ${id} lasts until ${new Date(endMs).toISOString()} already`, {
-      hint: "Give a longer time, which counts from now. To end a token sooner, revoke it.",
+    throw new AppError("bad-request", `the token ${id} is already valid until ${new Date(endMs).toISOString()}`, {
+      hint: "Give a longer duration, which counts from now. To invalidate a token sooner, revoke it.",
     });
   }
   if (!needsSignature) return extension;

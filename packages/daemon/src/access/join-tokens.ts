@@ -120,7 +120,7 @@ export class JoinTokens implements JoinTokensPort {
   ): ListedJoinToken {
     const { isRevoked, wallMs } = this.#parts.rules;
     const { endMs, signers, at: fromMs = at } = this.#termOf(id, expiresMs);
-    const replaced = authorities.has(authority) ? undefined : "the token's authority was replaced";
+    const replaced = authorities.has(authority) ? undefined : "the token's CA was replaced";
     const defect = isRevoked(tokenId(id)) ? "the token was revoked" : replaced;
     const problem = wallMs() >= endMs ? `the token has expired at ${new Date(endMs).toISOString()}` : defect;
     return { id, networks, createdMs: at, fromMs, endMs, signers, defect, problem };

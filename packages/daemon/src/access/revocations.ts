@@ -58,7 +58,7 @@ export class Revocations {
         "too-many",
         `this cluster has ${this.#byId.size} revocations, and can keep ${REVOCATIONS_MAX}`,
         {
-          hint: "Replace the authority instead: `patina fleet rotate --region REGION`.",
+          hint: "Replace the CA instead: `patina fleet rotate --region REGION`.",
         },
       );
     }

@@ -159,7 +159,9 @@ export class Tokens implements TokensPort {
     const [before, after] = [this.check(token), this.check({ ...token, origin })];
     if (!after.ids.includes(from) && after.endMs >= before.endMs && after.defect() === before.defect())
       return originRow(token.id, origin);
-    const why = ids.includes(from) ? "the caller's own credential ends too" : "it needs another operator's signature";
+    const why = ids.includes(from)
+      ? "the caller's own credential would be revoked too"
+      : "it needs another operator's signature";
     throw new AppError("bad-request", `the token ${token.id} cannot be kept: ${why}`, { hint: SIGNING_HINT });
   }
 
@@ -170,7 +172,7 @@ export class Tokens implements TokensPort {
     if (grant === undefined) {
       if (needsGrants !== true || token.right !== "operate") return;
       const message =
-        "in this cluster, a token with the right operate needs the signature of an operator's certificate";
+        "in this cluster, a token with the operate permission needs the signature of an operator's certificate";
       throw new AppError("right-missing", message, { hint, details: { right: "operate" } });
     }
     const signer = grantedBy(grant, token, cluster, authoritiesOf);

@@ -16,7 +16,8 @@ const reachable = addressSchema.refine(isAddress, {
   error:
     "must be host:port as others can reach it: a name, an IPv4 address or an IPv6 address in brackets, and a port from 1 to 65535",
 });
-const TO_ADVERTISE = "must be set: the agent listens on every address of this host, and others need one of them";
+const TO_ADVERTISE =
+  "must be set: the agent listens on every address of this host, and others need to know which one to use";
 /** The advertised URL of an API. Its length is limited because it is sent to other members in small UDP datagrams. */
 const url = z
   .url({ protocol: /^https?$/, error: "must be an http:// or https:// URL" })
@@ -35,7 +36,9 @@ const openGossip = z.strictObject({
     .describe("Members to join through, as `HOST:PORT`. Three are enough, and this agent may be among them."),
   tls: z
     .strictObject({
-      ca: file.describe("A PEM file with the cluster's authorities. Reloaded when it changes, like the next two."),
+      ca: file.describe(
+        "A PEM file with the cluster's CA certificates. Reloaded when it changes, as are `cert` and `key`.",
+      ),
       cert: file.describe("A PEM file with this node's certificate. Never use it on a second host."),
       key: file.describe("A PEM file with the certificate's private key, readable only by the agent's user or group."),
     })
@@ -45,7 +48,9 @@ const openGossip = z.strictObject({
     ),
   keyring: file
     .optional()
-    .describe("A file with the keys that seal datagrams, the same on every member. Reloaded when it changes."),
+    .describe(
+      "A file with the keys that encrypt datagrams, which must be the same on every member. Reloaded when it changes.",
+    ),
   insecure: z
     .boolean()
     .default(false)
@@ -53,7 +58,7 @@ const openGossip = z.strictObject({
   insecure_force: z
     .boolean()
     .default(false)
-    .describe("Allows plaintext beyond loopback, where something else protects the network."),
+    .describe("Allows plaintext on addresses other than loopback. Use it only if something else protects the network."),
 });
 
 const gossip = openGossip.superRefine(({ address: listening, advertise, tls, keyring, insecure }, context) => {
@@ -63,9 +68,12 @@ const gossip = openGossip.superRefine(({ address: listening, advertise, tls, key
   const isTold = advertise === undefined && !WILDCARD.test(listening);
   if (isTold && !isAddress(listening)) complain("advertise", `must be set: others cannot reach ${listening}`);
   if (advertise === undefined && WILDCARD.test(listening)) complain("advertise", TO_ADVERTISE);
-  if (tls !== undefined && keyring === undefined) complain("keyring", "streams are secured and datagrams are not");
-  if (tls === undefined && keyring !== undefined) complain("tls", "datagrams are secured and streams are not");
-  if (insecure && (tls ?? keyring) !== undefined) complain("insecure", "members are secured and plaintext at once");
+  if (tls !== undefined && keyring === undefined)
+    complain("keyring", "must be set with gossip.tls, or else streams are secured and datagrams are not");
+  if (tls === undefined && keyring !== undefined)
+    complain("tls", "must be set with gossip.keyring, or else datagrams are secured and streams are not");
+  if (insecure && (tls ?? keyring) !== undefined)
+    complain("insecure", "cannot be combined with gossip.tls or gossip.keyring");
 });
 
 const LOOPBACK = /^(127\.[\d.]+|\[::1\]|localhost):\d{1,5}$/;
@@ -81,16 +89,16 @@ const openApi = z.strictObject({
     .enum(ACCESS_MODES)
     .optional()
     .describe(
-      "`enforce` asks for credentials. `report` lets all callers in, and lists those that would be refused. Default: `open`, with a warning.",
+      "`enforce` requires credentials. `report` admits all callers, and lists those that `enforce` would reject. Default: `open`, with a warning.",
     ),
   anonymous: z
     .enum(["none", ...LEVELS])
     .default("none")
-    .describe("The right of callers without a credential. `write` and `operate` work on loopback only."),
+    .describe("The permission of callers without a credential. `write` and `operate` work on loopback only."),
   signed_operators: z
     .boolean()
     .default(false)
-    .describe("Accepts a token with the right `operate` only if an operator's certificate has signed it."),
+    .describe("Accepts a token with the `operate` permission only if an operator's certificate has signed it."),
   hosts: z
     .array(z.string().min(1).max(255).toLowerCase())
     .default([])
@@ -108,10 +116,10 @@ const openApi = z.strictObject({
           error: "must be unix:/PATH, or host:port of this host alone, such as 127.0.0.1:8081",
         })
         .describe("`unix:/PATH`, or `HOST:PORT` on loopback."),
-      right: z.enum(LEVELS).describe("The right of its callers, which need no credential."),
+      right: z.enum(LEVELS).describe("The permission of this listener's callers, which need no credential."),
     })
     .optional()
-    .describe("A second listener, for programs on this host."),
+    .describe("A second listener, for clients on this host."),
 });
 
 const api = openApi.superRefine(({ address: listening, advertise, anonymous }, context) => {
@@ -120,7 +128,7 @@ const api = openApi.superRefine(({ address: listening, advertise, anonymous }, c
   }
   if ((anonymous === "write" || anonymous === "operate") && !LOOPBACK.test(listening)) {
     const message =
-      "must be `none` or `read`: other hosts reach this address. Use `api.local` for programs on this one";
+      "must be `none` or `read`: other hosts reach this address. Use `api.local` for clients on this host";
     context.addIssue({ code: "custom", path: ["anonymous"], message });
   }
 });
@@ -140,12 +148,12 @@ export const endpointsConfigSchema = z.strictObject({
   only: z
     .record(z.string(), z.string())
     .default({ ...defaultEndpointRules.only })
-    .describe("Columns and their values. A machine with another value is no endpoint."),
+    .describe("The values that columns must have. A machine with another value is not an endpoint."),
   spill: z
     .boolean()
     .default(false)
     .describe(
-      "A region in which less than half of an app passes shares its traffic with the next ones. That can also spread an overload.",
+      "If less than half of an app's machines in a region are healthy, sends part of the traffic to the next regions. This can also spread an overload.",
     ),
 });
 
@@ -163,7 +171,7 @@ export const agentConfigSchema = z.strictObject({
     .max(255)
     .optional()
     .describe(
-      "The worker that this agent writes for, as owner columns name it. On a router, the name that commands and the page show. Default: the node's id.",
+      "This host's worker name, as it appears in owner columns. On a router, the name that commands and the dashboard show. Default: the node's id.",
     ),
   cluster: z
     .strictObject({
@@ -181,11 +189,11 @@ export const agentConfigSchema = z.strictObject({
         .array(z.string())
         .min(1)
         .describe(
-          "SQL files, or directories of them. They count until `patina schema apply FILE --region REGION` gives the cluster a schema.",
+          "SQL files, or directories of them. They are used until `patina schema apply FILE --region REGION` gives the cluster a schema.",
         ),
     })
     .optional()
-    .describe("The region's tables. Without this section, it has Patina's own table `machines`."),
+    .describe("The region's tables. Without this section, the region has Patina's built-in table `machines`."),
   checkpoint: checkpointConfigSchema
     .optional()
     .describe("Checkpoints in an object store. Without this section, the agent takes none."),
@@ -200,7 +208,9 @@ export const agentConfigSchema = z.strictObject({
         .min(1)
         .max(64)
         .default(2)
-        .describe("The processes that run queries, for each listener. One more may run for a caller that has none."),
+        .describe(
+          "The number of processes that run queries, per listener. If all are busy, one more may start for a caller that has no query running.",
+        ),
       write_deadline_ms: milliseconds
         .default(5000)
         .describe("Cancels a costly transaction after this time. The agent's other writes wait meanwhile."),
@@ -211,7 +221,7 @@ export const agentConfigSchema = z.strictObject({
         .max(65_536)
         .optional()
         .describe(
-          "The memory of each process that runs SQL. Default: 256, for live queries 1,024, and at most a quarter of the host's or container's.",
+          "The memory limit of each process that runs SQL. Default: 256, or 1,024 for live queries, but at most a quarter of the host's or container's memory.",
         ),
     })
     .prefault({})
@@ -222,11 +232,11 @@ export const agentConfigSchema = z.strictObject({
         .min(1000)
         .default(60_000)
         .describe(
-          "Ends the agent with a record when its main thread is blocked for this long, so that its supervisor restarts it.",
+          "If the main thread is blocked for this long, the agent writes a diagnostic file and exits, so that its supervisor restarts it.",
         ),
     })
     .prefault({})
-    .describe("The guard of the agent's main thread."),
+    .describe("The watchdog that detects a blocked main thread."),
   log: z
     .strictObject({
       level: z

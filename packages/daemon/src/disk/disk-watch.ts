@@ -83,13 +83,17 @@ export class DiskWatch {
 export function diskRefusal(dir: string, { trouble, failure }: SqliteStore["disk"]): AppError | undefined {
   if (trouble === undefined) return undefined;
   const what = trouble === "full" ? "is full" : `has failed (${failure?.message})`;
-  return new AppError("not-ready", `the disk of ${dir} ${what}, so this agent takes no writes`, {
+  return new AppError("not-ready", `the disk of ${dir} ${what}, so this agent cannot accept writes`, {
     hint: `${REMEDY}: the agent then recovers by itself. Meanwhile write to another agent.`,
   });
 }
 
 function recoveredError(dir: string): AppError {
-  return new AppError("disk-recovered", `the disk of ${dir} works again, and the database must be opened anew`, {
-    hint: "Start the agent again.",
-  });
+  return new AppError(
+    "disk-recovered",
+    `the disk of ${dir} works again, and the agent must restart to reopen its database`,
+    {
+      hint: "Start the agent again.",
+    },
+  );
 }

@@ -89,7 +89,7 @@ export function whyUnbelieved({ members, now }: Pick<Ways, "members" | "now">, {
   const aheadMs = boot - now.wallMs;
   if (!hasSeeds || aheadMs <= defaultMembershipConfig.bootAheadMs) return [];
   if (members.some(({ state }) => state === "alive")) return [];
-  const ahead = `refused by others: its start number is ${Math.round(aheadMs / 1000)} s ahead of the clock`;
+  const ahead = `other members reject this agent: its start number is ${Math.round(aheadMs / 1000)} s ahead of the clock`;
   return [
     `${ahead}. Correct the clock. If it was wrong at the start, the agent restarts once a member has confirmed the time`,
   ];

@@ -87,7 +87,7 @@ export class ReportedFindings {
       if (text !== undefined) found.set(fault, text);
     }
     for (const [fault, text] of found) if (!this.#found.has(fault)) log.warn({ fault }, text);
-    for (const fault of this.#found.keys()) if (!found.has(fault)) log.info({ fault }, "a fault of the setup is gone");
+    for (const fault of this.#found.keys()) if (!found.has(fault)) log.info({ fault }, "a finding has cleared");
     [this.#found, this.#early] = [found, undefined];
   }
 

@@ -120,7 +120,7 @@ export async function untilFull(work: Promise<unknown>, full: AbortSignal): Prom
 }
 
 function crowdedError(): AppError {
-  return new AppError("store-busy", "the transaction, which changed nothing, kept too many other changes waiting", {
+  return new AppError("store-busy", "the transaction was rolled back, because it kept too many other changes waiting", {
     hint: "Split it, write by key, or try again when the region is less busy.",
   });
 }

@@ -101,7 +101,7 @@ export class ListenerAuth {
     const unknown = request.authorization === undefined ? "credential-missing" : "credential-refused";
     const code = name === undefined ? unknown : "right-missing";
     this.#parts.onRefused(code);
-    throw new AppError(code, `this needs a token with the right ${right}`, {
+    throw new AppError(code, `this request needs a token with the ${right} permission`, {
       hint: `Send \`Authorization: Bearer TOKEN\` with ${this.#access.token?.key}, or with a token from \`patina token create --region REGION --right read\`.`,
     });
   }

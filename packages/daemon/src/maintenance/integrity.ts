@@ -95,9 +95,13 @@ export class Integrity implements IntegrityPort {
         tried.push(`${meta.api}: ${messageOf(thrown)}`);
       }
     }
-    throw new AppError("region-unreachable", ["no other agent could repair it", ...tried].join("\n  "), {
-      hint: "A repair needs another agent of the cluster. If none is left, restore a checkpoint.",
-    });
+    throw new AppError(
+      "region-unreachable",
+      ["no other agent could supply the rows for the repair", ...tried].join("\n  "),
+      {
+        hint: "A repair needs another agent of the cluster. If none is left, restore a checkpoint.",
+      },
+    );
   }
 }
 

@@ -109,7 +109,7 @@ interface LogState {
 
 function checkpoint(of: Database, mode: "NOOP" | "PASSIVE" | "RESTART" | "TRUNCATE"): LogState {
   const [state] = of.pragma(`wal_checkpoint(${mode})`) as LogState[];
-  return must(state, "what came of it");
+  return must(state, "the result of a WAL checkpoint");
 }
 
 async function perform(request: MaintenanceRequest): Promise<unknown> {

@@ -41,7 +41,7 @@ export async function recordWedge(dir: string, wedgedMs: number, act: LastAct): 
   writeFileSync(path, `${JSON.stringify(record, undefined, 2)}\n`);
   writeSync(
     2,
-    `the main thread stood still for ${record.wedgedMs} ms at "${act.step}": ended; the record is ${path}\n`,
+    `the main thread was blocked for ${record.wedgedMs} ms at "${act.step}", so the agent is exiting; the record is ${path}\n`,
   );
   return path;
 }

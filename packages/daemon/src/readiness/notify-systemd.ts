@@ -21,7 +21,7 @@ export function notifySystemd(readiness: () => Readiness, log: Logger): () => vo
     const { ready, reasons } = readiness();
     if (!ready && monotonicMs() < untilMs) return;
     clearInterval(looking);
-    if (!ready) log.warn({ reasons }, "the agent serves, but is not ready yet");
+    if (!ready) log.warn({ reasons }, "the agent is serving requests, but is not ready yet");
     // An external program sends the notification, because Node does not support Unix datagram sockets.
     execFile("systemd-notify", ["--ready"], (error) => {
       if (error !== null) log.error({ error: error.message }, "cannot tell systemd that the agent has started");

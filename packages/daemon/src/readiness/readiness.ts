@@ -11,7 +11,7 @@ import type { AgentDriver } from "../agent-driver.js";
 import type { ReportedFindings } from "../findings/reported-findings.js";
 
 const JOINING =
-  "this agent is new, and waits for a member of its cluster. If that lasts, check gossip.seeds and their port. To found a new cluster, start another of its seeds, or make this agent its only seed";
+  "this agent is new, and is waiting for a member of its cluster. If this continues, check gossip.seeds and their port. To create a new cluster, start another of its seeds, or make this agent its only seed";
 
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,

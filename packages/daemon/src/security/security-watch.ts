@@ -182,7 +182,7 @@ export class SecurityWatch {
     const warnMs = credentials.isEnrolled ? WARN_ENROLLED_BEFORE_MS : WARN_BEFORE_MS;
     if (early) this.#tell("the certificate", "early", credentials.validFromMs);
     else this.#tell("the certificate", stageOf(credentials.expiresMs - wallMs, warnMs), credentials.expiresMs);
-    this.#tell("an authority", stageOf(credentials.authorityExpiresMs - wallMs), credentials.authorityExpiresMs);
+    this.#tell("a CA", stageOf(credentials.authorityExpiresMs - wallMs), credentials.authorityExpiresMs);
   }
 
   /** Warns when the stage changes, and then once a day. */

@@ -96,18 +96,22 @@ function signerOf(
     new AppError("signer-untrusted", `${url} ${why}, so nothing was sent to it`, { hint, ...(details && { details }) });
   const name = leaf && memberNameOf(leaf);
   const elsewhere = `Name a signer of ${region}: \`patina fleet list\` shows them.`;
-  if (leaf === undefined || name?.cluster !== region) throw refuse(`is no agent of ${region}`, elsewhere);
-  if (!hasSignerMark(leaf)) throw refuse("is no signer", elsewhere);
+  if (leaf === undefined || name?.cluster !== region) throw refuse(`is not an agent of ${region}`, elsewhere);
+  if (!hasSignerMark(leaf)) throw refuse("is not a signer", elsewhere);
   if (!authorityKeys.some((key) => leaf.verify(key))) {
     const hint = `Check the URL. After \`patina fleet rotate --region ${region}\`, join with a new token.`;
-    throw refuse("has a certificate of another authority", hint);
+    throw refuse("has a certificate from another CA", hint);
   }
   if (isRevoked?.(name.node) === true) throw refuse("was revoked", elsewhere);
   const { wallMs } = systemNow();
   const isEarly = wallMs < Date.parse(leaf.validFrom);
   if (!isEarly && wallMs < expiryOf(leaf)) return leaf;
   const details = isEarly ? { clock: "behind" } : undefined;
-  throw refuse(`has a certificate for ${leaf.validFrom} to ${leaf.validTo}`, "Check this host's clock.", details);
+  throw refuse(
+    `has a certificate that is only valid from ${leaf.validFrom} to ${leaf.validTo}`,
+    "Check this host's clock.",
+    details,
+  );
 }
 
 async function post(socket: TLSSocket, host: string, { url, path }: SignerCall, body: string): Promise<unknown> {

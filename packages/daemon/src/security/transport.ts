@@ -38,7 +38,7 @@ export function watchSecurity(parts: {
 }): SecurityWatch {
   const { config, role, driver, security, log } = parts;
   return new SecurityWatch({
-    paths: must(securityPathsOf(config), "what was read has paths"),
+    paths: must(securityPathsOf(config), "the paths of the loaded security files"),
     cluster: config.cluster.name,
     role,
     node: security.credentials.self.node,

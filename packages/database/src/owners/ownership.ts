@@ -154,7 +154,7 @@ function notOwner({ rows, key }: PendingRow, owner: string, verb: "is" | "would 
 }
 
 function ordered(table: string): AppError {
-  return new AppError("bad-request", `rows of ${table} have owners, so a write cannot set its own stamp`, {
-    hint: "Leave the stamp out.",
+  return new AppError("bad-request", `rows of ${table} have owners, so a write cannot set its own timestamp`, {
+    hint: "Leave the timestamp out.",
   });
 }

@@ -28,8 +28,8 @@ export function refuseSecrets(sql: string): void {
 
 function refuseSecretTable(name: string): void {
   if (!SECRET.has(foldName(name))) return;
-  throw new AppError("right-missing", `${name} can hold tokens, and reading it needs the right operate`, {
-    hint: "Use a credential with that right.",
+  throw new AppError("right-missing", `${name} can hold tokens, so reading it requires the operate permission`, {
+    hint: "Use a credential with that permission.",
     details: { right: "operate" },
   });
 }

@@ -50,7 +50,7 @@ function differenceOf(column: Column): string | undefined {
   if (kind === "decimal")
     return "is a floating-point number in SQLite, exact to 15 digits; for exact sums write INTEGER, and count the smallest unit";
   if (kind === "time")
-    return "is no type of its own in SQLite, which compares dates as they are written; write TEXT for ISO 8601, or INTEGER for Unix time";
+    return "is not a separate type in SQLite, which compares dates as they are written; write TEXT for ISO 8601, or INTEGER for Unix time";
   return kind === "json" || kind === "other"
     ? "holds numbers in SQLite, so text such as 007 or 5e12 cannot be stored; write TEXT"
     : undefined;

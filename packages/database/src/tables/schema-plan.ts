@@ -91,7 +91,7 @@ export function assertAdditive({ removes, conflicts }: SchemaPlan, ignored: read
   const [stray] = ignored.filter((name) => !removes.includes(name));
   if (stray !== undefined) {
     throw new AppError("bad-request", `${stray} is not removed by this schema`, {
-      hint: "Name tables and table.columns that the current schema has and this one has not.",
+      hint: "Name only tables and columns (as table.column) that are in the current schema, but not in the new one.",
     });
   }
 }

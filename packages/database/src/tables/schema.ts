@@ -150,7 +150,7 @@ function classify(sql: string, tokens: readonly Token[], isInternal: boolean): S
     throw invalid(`the name ${name} is reserved`, "Choose another name.");
   }
   if (tokens[nameAt + 1]?.text === ".") {
-    throw invalid(`${name}.… names a database`, "Leave the database out: there is one.");
+    throw invalid(`${name}.… names a database`, "Leave the database name out.");
   }
   if (kind === "TABLE" && tokens[nameAt + 1]?.text !== "(") {
     throw invalid(`table ${name} has no column list`, "CREATE TABLE … AS SELECT is not replicated.");
@@ -203,7 +203,7 @@ function readTable(
   if (statement.tokens.some((token, i) => isWord(token, "ON") && isWord(statement.tokens[i + 1], "CONFLICT"))) {
     throw invalid(
       `table ${name} says what to do ON CONFLICT`,
-      "Say it in the statement that writes; a replica may not.",
+      "Put ON CONFLICT in the statements that write to the table instead.",
     );
   }
   const pkIndex = indexes.find(({ origin }) => origin === "pk");
@@ -242,8 +242,8 @@ function annotatedColumn(
   const column = columns.find(({ name }) => name === wanted);
   const mayOwn = column !== undefined && !column.isGenerated && !column.isKey && isStoredAsIs("name", column.affinity);
   if (column !== undefined && (what === "app" || mayOwn)) return wanted;
-  const kind = what === "app" ? "column" : "column of text that can be written and is not in the key";
-  throw invalid(`table ${statement.name}: @${what} names ${wanted}, which is no ${kind} of it`, "Name such a column.");
+  const kind = what === "app" ? "column of the table" : "writable text column outside the primary key";
+  throw invalid(`table ${statement.name}: @${what} names ${wanted}, which is not a ${kind}`, "Name such a column.");
 }
 
 interface TableContext {

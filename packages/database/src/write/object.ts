@@ -51,7 +51,7 @@ export function checkCondition(
     if (exists) throw refuse("is there already", "Read it, and write it on condition of its tag.");
     return;
   }
-  if (!exists) throw refuse("is not there", "It was deleted, or never was: decide whether to create it.");
+  if (!exists) throw refuse("is not there", "It was deleted or never existed. Decide whether to create it.");
   if (condition.kind === "exists" || (tag !== undefined && condition.tags.includes(tag))) return;
   throw refuse("is at another version", "Read it again, make your change to what it is now, and send its new tag.");
 }

@@ -5,7 +5,7 @@
  */
 
 export const KEY_WARNING =
-  "a client of Consul has read a key, but Patina has none: such a client must stay with Consul";
+  "a Consul client has read a key, but Patina has no key/value store: clients that need keys must stay with Consul";
 
 /** At most this many top-level folders get a warning, and longer keys are truncated. */
 const [FOLDERS_MAX, KEY_CHARS_MAX] = [100, 200];

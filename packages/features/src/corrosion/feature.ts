@@ -25,13 +25,13 @@ const sections = {
         .describe("The path of Corrosion's admin socket, for the agent's user and group."),
       token: listenerTokenSchema
         .optional()
-        .describe("A fixed token with the right `write`. With it, every caller needs some token."),
+        .describe("A fixed token with the `write` permission. If it is set, callers without a token are rejected."),
     })
     .refine((it) => (it.address ?? it.postgres_address ?? it.admin_socket) !== undefined, {
       error: "must have address, postgres_address or admin_socket",
     })
     .optional()
-    .describe("Listeners for Corrosion's clients. Each is off without its address."),
+    .describe("Listeners for Corrosion's clients. Each is enabled only if its address is set."),
 };
 
 export const corrosion: Feature<AgentContext, typeof sections> = {

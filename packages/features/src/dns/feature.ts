@@ -43,8 +43,8 @@ const sections = {
         .describe(
           "The answer to names that only Consul knows, such as `NODE.node.consul`. With `servfail`, resolvers ask their next server.",
         ),
-      address_column: z.string().min(1).optional().describe("Replaces `endpoints.address_column` in the DNS."),
-      only: z.record(z.string(), z.string()).optional().describe("Replaces `endpoints.only` in the DNS."),
+      address_column: z.string().min(1).optional().describe("Overrides `endpoints.address_column` for DNS."),
+      only: z.record(z.string(), z.string()).optional().describe("Overrides `endpoints.only` for DNS."),
     })
     .optional()
     .describe("A DNS server for the apps of all regions."),

@@ -18,7 +18,7 @@ const file = z.string().min(1);
 const sections = {
   signer: z
     .strictObject({
-      authority: file.describe("The file with the signers' authority and its key, read for each request."),
+      authority: file.describe("The file with the signers' CA certificate and its key, read for each request."),
       fleet: file.describe("The file with the fleet's hosts and settings, read for each request."),
     })
     .optional()
@@ -38,7 +38,7 @@ export const enrolment: Feature<AgentContext, typeof sections> = {
       if (running !== undefined) return running;
       const signers = renewal && (await import("./signer.js")).signersFor(daemon, renewal);
       throw new AppError("switched-off", "this agent's configuration has no [signer]", {
-        hint: "Ask a signer: `patina fleet list` shows them. One that has just become a signer needs a restart.",
+        hint: "Use a signer: `patina fleet list` shows them. If this host has just become a signer, restart its agent.",
         ...(signers && { details: { signers: signers.join(" ") } }),
       });
     };

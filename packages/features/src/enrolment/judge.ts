@@ -43,15 +43,15 @@ export interface Holder {
 export function checkToken(token: JoinToken, from: string, { region, authorities, isRevoked }: Trust): void {
   const refuse = (why: string): AppError =>
     new AppError("join-token-refused", `the join token ${token.id} ${why}`, {
-      hint: `Make another: patina fleet token --region ${region}`,
+      hint: `Create a new token: patina fleet token --region ${region}`,
     });
   const isOperators = authorities.some(
     (each) => !isSignersAuthority(each) && each.publicKey.equals(token.authorityKey),
   );
-  if (!isOperators || token.region !== region) throw refuse(`was not signed by the authority of ${region}`);
+  if (!isOperators || token.region !== region) throw refuse(`was not signed by the CA of ${region}`);
   if (isRevoked(tokenId(token.id))) throw refuse("was revoked");
   if (token.networks.length > 0 && !token.networks.some((network) => isInNetwork(from, network)))
-    throw refuse(`is for ${token.networks.join(", ")}, and this host calls from ${from}`);
+    throw refuse(`is for ${token.networks.join(", ")}, but this host connects from ${from}`);
 }
 
 /**
@@ -61,9 +61,9 @@ export function checkToken(token: JoinToken, from: string, { region, authorities
  */
 export function checkAddress(address: string, ips: readonly string[], from: string, networks: readonly string[]): void {
   if (mayHave(ips, from, networks)) return;
-  const why = ips.length === 0 ? "cannot be looked up at the signer" : `is not ${from}, which this host calls from`;
+  const why = ips.length === 0 ? "cannot be looked up at the signer" : `is not ${from}, which this host connects from`;
   throw new AppError("address-refused", `${address} ${why}`, {
-    hint: "Correct --address. Behind a proxy or NAT, make a token whose --network has both addresses.",
+    hint: "Correct --address. Behind a proxy or NAT, create a token whose --network includes both addresses.",
   });
 }
 
@@ -79,7 +79,7 @@ export function checkFree(
 ): void {
   const others = holders.filter((holder) => holder.node !== node);
   const gone =
-    "If that host is gone, try again in a minute. A host of `patina fleet add` must be removed first, and the signers need the files of `patina fleet renew`.";
+    "If that host is gone, try again in a minute. If it was added with `patina fleet add`, remove it first, and give the signers the new join bundles from `patina fleet renew`.";
   const owner = others.find((holder) => holder.address === address);
   if (owner !== undefined) {
     throw new AppError(
@@ -141,9 +141,9 @@ export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
   );
   const member = memberNameOf(leaf);
   if ("refused" in owner || member?.role !== "regional") {
-    const why = "refused" in owner ? owner.refused : "its certificate is no worker's";
+    const why = "refused" in owner ? owner.refused : "its certificate does not belong to a worker";
     throw new AppError("credential-refused", `only enrolled hosts of ${region} renew here: ${why}`, {
-      hint: "On an enrolled host, run `patina join URL` again. Other hosts get their files from `patina fleet renew`.",
+      hint: "On an enrolled host, run `patina join URL` again. Other hosts get new join bundles from `patina fleet renew`.",
     });
   }
   checkNotRevoked(member.node, trust);
@@ -177,13 +177,13 @@ export function checkReturn(
   const expired = "this host's certificate has expired, and";
   if (isRemoved) {
     throw new AppError("credential-refused", `${expired} an operator has removed it`, {
-      hint: "To take it back, run `patina workers resume NAME`, or `patina join URL --token TOKEN` with a valid token.",
+      hint: "To readmit it, run `patina workers resume NAME`, or `patina join URL --token TOKEN` with a valid token.",
     });
   }
-  const hint = "Run `patina join FILE` with a valid token.";
+  const hint = "Run `patina join URL --token TOKEN` with a valid token.";
   const isIn = (networks: readonly string[], ip: string): boolean => networks.some((it) => isInNetwork(ip, it));
   if (!ips.includes(from) && !tokenNetworks.some((it) => isIn(it, from) && ips.some((ip) => isIn(it, ip))))
-    throw new AppError("address-refused", `${expired} it calls from ${from} instead of ${address}`, { hint });
+    throw new AppError("address-refused", `${expired} it connects from ${from} instead of ${address}`, { hint });
   if (holders.some((holder) => holder.node !== node && holder.address === address))
     throw new AppError("address-refused", `${expired} another host has its address ${address}`, { hint });
 }

@@ -30,7 +30,7 @@ export function announceSigner(daemon: Daemon): void {
     const outcome = rows.length === 0 ? undefined : await daemon.write({ kind: "rows", rows });
     if (outcome?.ok === false) throw outcome.error;
   };
-  const onError = (err: unknown): void => daemon.log.debug({ err }, "cannot tell the region of this signer yet");
+  const onError = (err: unknown): void => daemon.log.debug({ err }, "cannot announce this signer to its region yet");
   daemon.onStop(everySecondsAlone(LOOK_EVERY_SECONDS, async () => look().catch(onError)));
 }
 

@@ -147,7 +147,7 @@ export class Renewer {
     const answer = await callSigner(this.#callOf(url, credentials));
     const issued = API.renew.answer().parse(answer);
     if (isEarlierRing(parseKeyring(issued.keyring, url), keyring))
-      throw new Error(`${url} lacks the last files of \`patina fleet rotate\``);
+      throw new Error(`${url} has not received the latest keys from \`patina fleet rotate\``);
     storeIssued(this.#dir, issued, credentials.key);
   }
 

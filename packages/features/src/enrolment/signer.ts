@@ -222,7 +222,7 @@ export class Signer {
    */
   async #read(): Promise<Files> {
     const { gossip, api, cluster } = this.#daemon.config;
-    const hint = "Join this host with the file of `patina fleet add --signer`.";
+    const hint = "Join this host with the join bundle from `patina fleet add --signer`.";
     if (gossip.tls === undefined || gossip.keyring === undefined || api.authorities === undefined)
       throw new AppError("config-invalid", "a signer needs gossip.tls, gossip.keyring and api.authorities", { hint });
     try {

@@ -22,7 +22,7 @@ const sections = {
   history: z
     .strictObject({
       enabled: z.boolean().default(false).describe("Records each change of a machine's state, worker or address."),
-      days: z.number().positive().max(3650).default(7).describe("Deletes changes after so many days."),
+      days: z.number().positive().max(3650).default(7).describe("Deletes changes after this many days."),
       changes_max: z
         .number()
         .int()
@@ -31,7 +31,7 @@ const sections = {
         .describe("Deletes the oldest changes beyond this number."),
     })
     .prefault({})
-    .describe("What ran where, in the local file `history.db`."),
+    .describe("The history of machine changes, which is kept in the local file `history.db`."),
 };
 
 export const regionalHistory: Feature<RegionalContext, typeof sections> = {

@@ -156,7 +156,7 @@ export class Recorder {
   #restartLog(): void {
     this.#restartingLog = this.#daemon
       .restartLogOf(this.#path)
-      .catch((err: unknown) => this.#daemon.log.warn({ err }, "cannot write the log of history.db back yet"))
+      .catch((err: unknown) => this.#daemon.log.warn({ err }, "cannot flush the write-ahead log of history.db yet"))
       .finally(() => (this.#restartingLog = undefined));
   }
 

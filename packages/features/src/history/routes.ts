@@ -68,7 +68,7 @@ function timeIn(text: string, nowMs: number): number {
   const zoned = text.replace(/(T[\d:.]+) (\d\d:?\d\d)$/, "$1+$2"); // A plus in a URL arrives as a space.
   const time = readTime(zoned, { nowMs });
   if (time !== undefined) return time.atMs;
-  throw new AppError("bad-request", `${text} is no time`, {
+  throw new AppError("bad-request", `${text} is not a valid time`, {
     hint: "Write 2026-12-22T14:32:00Z, or an age such as 90s, 2h or 3d.",
   });
 }

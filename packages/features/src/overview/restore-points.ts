@@ -74,7 +74,7 @@ export class RestorePointReader {
   #open(): ObjectStore {
     if (this.#objects !== undefined) return this.#objects;
     throw new AppError("checkpoint-unknown", "no object store for checkpoints is configured", {
-      hint: "Set checkpoint.store at the agents.",
+      hint: "Set checkpoint.store in the agents' configuration.",
     });
   }
 }

@@ -29,9 +29,9 @@ export function standaloneSource(daemon: Daemon, own: StandaloneRegion): FleetSo
         if (map.isComplete) return;
         throw new AppError(
           "not-ready",
-          `this worker is not in step with the other workers of ${region}, so it cannot list all apps`,
+          `this worker is not in sync with the other workers of ${region}, so it cannot list all apps`,
           {
-            hint: "Ask another worker. `patina status` shows which workers are down or cut off.",
+            hint: "Ask another worker. `patina status` shows which workers are down or unreachable.",
           },
         );
       },

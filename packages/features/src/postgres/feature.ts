@@ -20,10 +20,12 @@ const sections = {
       address: addressSchema.describe("Listens at this `HOST:PORT`."),
       token: listenerTokenSchema
         .optional()
-        .describe("A fixed password beside the tokens. With it, every caller needs a password."),
+        .describe(
+          "A fixed password that is accepted in addition to tokens. If it is set, every caller needs a password.",
+        ),
     })
     .optional()
-    .describe("A listener for read-only queries of PostgreSQL's clients."),
+    .describe("A listener for read-only queries from PostgreSQL clients."),
 };
 
 /** The listener can also be configured in the `[corrosion]` section, which existing configurations rely on. */

@@ -45,7 +45,7 @@ async function targetsJson({ catalog, source }: FollowedCatalog, query: URLSearc
     throw new AppError("bad-request", `port=${query.get("port")} is not a number from 1 to 65535`);
   }
   if (catalog.regions().length === 0) {
-    throw new AppError("not-ready", "this agent knows no region yet", { hint: "Try again." });
+    throw new AppError("not-ready", "this agent does not know any region yet", { hint: "Try again." });
   }
   const [apps, regions, isAll] = [query.getAll("app"), query.getAll("region"), query.get("all") === "true"];
   const texts: string[] = [];

@@ -148,8 +148,8 @@ export class Assignments {
   #follow(wanted: Pick<Followed, "app" | "near" | "readings">, share: string): Followed {
     const { clock, limits: { pairsMax, reserve, reserveShare } = defaultAssignmentLimits } = this.#parts;
     if (this.#followed.size >= pairsMax + (this.#shares.itemsOf(share).size < reserveShare ? reserve : 0)) {
-      throw new AppError("too-many", `xDS clients follow ${this.#followed.size} apps here`, {
-        hint: "The list comes when there is room. Or ask another agent.",
+      throw new AppError("too-many", `xDS clients already subscribe to ${this.#followed.size} apps at this agent`, {
+        hint: "The endpoint list will be sent when there is room. You can also use another agent.",
       });
     }
     const unwatch = this.#watch(wanted.readings, () => this.#lookAgain(followed));

@@ -87,7 +87,9 @@ export class Conversation {
         hint: "Ask it for endpoints only, as in ops/guide/integrate/xds.md.",
       });
     if (resourceNames.length > NAMES_MAX)
-      throw new AppError("too-many", `a client may follow ${NAMES_MAX} apps`, { hint: "Divide them among clients." });
+      throw new AppError("too-many", `a client may subscribe to at most ${NAMES_MAX} apps`, {
+        hint: "Divide them among clients.",
+      });
     if (this.#names.size === 0) {
       this.node = node?.id.slice(0, TEXT_CHARS_MAX) ?? "";
       this.#near = node?.locality?.region.slice(0, TEXT_CHARS_MAX) || undefined;

@@ -17,7 +17,7 @@ const sections = {
         .enum(["none", "read"])
         .optional()
         .describe(
-          "The right of callers without a credential. Default: `api.anonymous` if both listen on the same host.",
+          "The permission of callers without a credential. Default: `api.anonymous` if both listen on the same host.",
         ),
     })
     .optional()

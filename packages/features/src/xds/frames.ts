@@ -43,7 +43,7 @@ function frameBytes(bytes: Buffer): number {
   if (bytes[0] !== 0) throw new AppError("bad-request", "the request is compressed", { hint: "Turn compression off." });
   const length = bytes.readUInt32BE(1);
   if (length <= MESSAGE_BYTES_MAX) return HEAD_BYTES + length;
-  throw new AppError("body-too-large", `a request may have ${MESSAGE_BYTES_MAX} bytes`, {
-    hint: "Follow fewer apps, or shorten the node's metadata.",
+  throw new AppError("body-too-large", `a request may have at most ${MESSAGE_BYTES_MAX} bytes`, {
+    hint: "Subscribe to fewer apps, or shorten the node's metadata.",
   });
 }

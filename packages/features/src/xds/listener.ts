@@ -49,7 +49,7 @@ export function xdsProtocol(parts: XdsParts): Protocol {
   const { view, rules, log, meters, forOthers } = parts;
   const onFault = (app: string, { code, message }: AppError): void => {
     meters.unserved.inc();
-    log.warn({ app, code, reason: message }, "xDS clients get no new list of an app");
+    log.warn({ app, code, reason: message }, "cannot update an app's endpoint list for xDS clients");
   };
   const assignments = new Assignments({
     view,

@@ -69,7 +69,7 @@ export function decodeRequest(bytes: Uint8Array): DiscoveryRequest {
     return root.lookupType("DiscoveryRequest").decode(bytes) as unknown as DiscoveryRequest;
   } catch (cause) {
     const hint = "Use a client of xDS version 3.";
-    throw new AppError("bad-request", `this is no DiscoveryRequest: ${messageOf(cause)}`, { cause, hint });
+    throw new AppError("bad-request", `this is not a valid DiscoveryRequest: ${messageOf(cause)}`, { cause, hint });
   }
 }
 

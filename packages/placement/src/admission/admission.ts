@@ -85,7 +85,7 @@ export class Admission {
       return { code: "region-foreign", reason: `region ${holder} may not write rows of region ${region}` };
     }
     if (generation < known.generation) {
-      const reason = `region ${region} was replaced: generation ${known.generation} publishes, this is ${generation}`;
+      const reason = `region ${region} was replaced: generation ${known.generation} is publishing, but this request is from generation ${generation}`;
       return { code: "region-replaced", reason };
     }
     if (isLate(what, known.heartbeat)) {
@@ -100,7 +100,10 @@ export class Admission {
       return { code: "clock-ahead", reason: `a row is stamped ${aheadMs} ms ahead of this agent's clock` };
     }
     if (known.rows > rowsMax) {
-      return { code: "too-many", reason: `the index has ${known.rows} rows of region ${region}, at most ${rowsMax}` };
+      return {
+        code: "too-many",
+        reason: `the index has ${known.rows} rows of region ${region}, but the limit is ${rowsMax}`,
+      };
     }
     if (!this.#take(region, Math.max(1, stamps.length), now.monotonicMs)) {
       return {

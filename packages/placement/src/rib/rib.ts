@@ -273,7 +273,7 @@ export class Rib {
       if (!isInPlace(judged, inPlace)) this.#noteIgnored(told);
       return inPlace;
     }
-    const reason = !isSuspect && "bad" in judged ? judged.bad : "the process ended while taking this row";
+    const reason = !isSuspect && "bad" in judged ? judged.bad : "the process exited while applying this row";
     const sinceMs = this.#options.wallMs();
     const row = { table, app, region, reason, state: stateOf(told), origin, sinceMs, lastGood: inPlace };
     if (this.quarantine.put(row)) this.#options.onQuarantined(row);

@@ -43,7 +43,7 @@ export function judgePlacement(row: PlacementRow): Judged<Route> {
   if (known === undefined) return { bad: `class ${String(cls).slice(0, 32)} is not known` };
   const generation = wholeNumber(epoch);
   if (generation === undefined || generation < 1) return { bad: "the generation is not a positive number" };
-  if (typeof hlc !== "bigint" || hlc < 0n || hlc > HLC_MAX) return { bad: "the high-water mark is not a stamp" };
+  if (typeof hlc !== "bigint" || hlc < 0n || hlc > HLC_MAX) return { bad: "the high-water mark is not a timestamp" };
   return { good: { region, class: known, generation, highWater: hlc satisfies Hlc } };
 }
 

@@ -70,7 +70,7 @@ export function checkCertificate(credentials: Credentials, { api }: Pick<DaemonC
     ...found,
     problem(
       "certificate",
-      `it does not name ${host}, which api.advertise does, so HTTPS clients refuse it`,
+      `it does not name ${host}, the host in api.advertise, so HTTPS clients reject it`,
       `Add the name: patina tls issue --ca DIR --out DIR --renew --host ${host}`,
     ),
   ];
@@ -89,7 +89,7 @@ export async function checkAuthorities(
   const named = [...authorities.values()].flat().map(authorityClusterOf);
   if (!isRegional || named.includes(GLOBAL_CLUSTER)) return found;
   const hint = `Copy the global tier's ca.crt to ${dir}/${GLOBAL_CLUSTER}.crt.`;
-  return [...found, problem("access", `${dir} lacks the global tier's authority, so routers are refused`, hint)];
+  return [...found, problem("access", `${dir} lacks the global tier's CA certificate, so routers are rejected`, hint)];
 }
 
 /** Checks that the data directory is writable or can be created, and that it belongs to the certificate's node. */

@@ -36,7 +36,7 @@ export async function checkAddress(key: string, address: string): Promise<readon
   server.close();
   if (thrown === undefined) return [];
   if (thrown.code === "EADDRINUSE")
-    return [note("addresses", `${key}: ${address} is in use: the agent, or another program`)];
+    return [note("addresses", `${key}: ${address} is in use by the agent or by another program`)];
   const { hint } = listenError(thrown, key, address);
   return [problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, hint)];
 }
@@ -52,7 +52,9 @@ export async function checkOwnName({ gossip }: Pick<DaemonConfig, "gossip">): Pr
     listening === host
       ? "so the agent listens only on loopback"
       : "so checks and the agent's DNS use the address of this host's interface instead";
-  return [note("addresses", `${host} is ${addresses.join(" and ")} here, as /etc/hosts may say, ${effect}`)];
+  return [
+    note("addresses", `${host} resolves to ${addresses.join(" and ")} here, perhaps through /etc/hosts, ${effect}`),
+  ];
 }
 
 export function otherSeeds({ seeds, advertise, address }: DaemonConfig["gossip"]): string[] {
@@ -73,7 +75,7 @@ export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Prom
   const silent = tried.filter(([, reason]) => reason !== undefined);
   if (silent.length < tried.length || tried.length === 0 || findings.length > 0) return findings;
   const reasons = silent.map(([seed, reason]) => `${seed} (${reason})`).join(", ");
-  return [note("peers", `no seed answers: ${reasons}. That is right for the first agent of a cluster only`)];
+  return [note("peers", `no seed answers: ${reasons}. That is expected only for the first agent of a cluster`)];
 }
 
 type Members = Pick<DaemonConfig, "cluster" | "gossip" | "api">;

@@ -102,7 +102,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & Pick<Mach
     const { code, message, details } = asAppError(thrown);
     if (hasFiles && (await isOfThisHost(details?.["runs_at"]))) {
       enrolment.tell(
-        "This host's agent runs at another of its addresses, and keeps that. To change it, stop the agent and join again.",
+        "This host's agent is already running at another of the host's addresses, and keeps that address. To change it, stop the agent and join again.",
       );
       return { cluster, config, isKept: false, isNew: false };
     }
@@ -151,7 +151,7 @@ function assertNoOtherNode({ etc, data }: Directories, cluster: string, node: No
   else if ((DataDir.nodeIdIn(nodeDir) ?? node) !== node) other = nodeDir;
   if (other === undefined) return;
   throw new AppError("data-dir-foreign", `${other} belongs to a node that has not enrolled with this host's key`, {
-    hint: `A host of \`patina fleet add\` joins with its file. To enrol it as a new node, remove it from the fleet, and delete ${fromFile} and ${nodeDir}.`,
+    hint: `A host that was added with \`patina fleet add\` joins with its join bundle. To enrol it as a new node, remove it from the fleet, and delete ${fromFile} and ${nodeDir}.`,
   });
 }
 

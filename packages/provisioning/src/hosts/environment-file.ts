@@ -57,7 +57,7 @@ export function readEnvironmentFile(bytes: Uint8Array, file: string): Environmen
   if (unreadableLine !== undefined) {
     variables.clear();
     findings.length = 0;
-    say(unreadableLine, "the text is not UTF-8, so systemd reads nothing of this file", "Save it as UTF-8.");
+    say(unreadableLine, "the text is not UTF-8, so systemd ignores the whole file", "Save it as UTF-8.");
   }
   return { variables: Object.fromEntries(variables), meant: Object.fromEntries(meant), findings };
 }
@@ -70,8 +70,8 @@ export function onlyInShell(shell: NodeJS.ProcessEnv, variables: Variables, file
   const inFile = Object.keys(variables).map((name) => name.toUpperCase());
   const names = Object.keys(shell).filter((name) => FOR_THE_STORE.test(name) && !inFile.includes(name.toUpperCase()));
   if (names.length === 0) return [];
-  const text = `this shell has ${names.join(", ")}, and ${file} has not: the check uses what the agent's unit does not get`;
-  return [{ ...note("environment", text), hint: "Put into that file what the checkpoint store needs." }];
+  const text = `this shell has ${names.join(", ")}, but ${file} does not, so the check uses variables that the agent's unit will not get`;
+  return [{ ...note("environment", text), hint: "Add the variables that the checkpoint store needs to that file." }];
 }
 
 function assignmentsIn(whole: string): Assignment[] {
@@ -95,7 +95,7 @@ function doubtAbout({ name, text }: Assignment): readonly [text: string, hint: s
   if (withoutComment(text) !== text)
     return [`systemd takes the comment as a part of ${name}`, "Put it on a line of its own, or the value in quotes."];
   if (/\$[{(A-Za-z_]/.test(partsOf(text).rest))
-    return [`systemd replaces no $ in ${name}`, "Write the value itself, or put it in single quotes."];
+    return [`systemd does not expand $ in ${name}`, "Write the value itself, or put it in single quotes."];
   return undefined;
 }
 

@@ -205,10 +205,10 @@ function existingRegionsOf({ existing_regions: regions = [], machines }: FleetPl
 export async function readMachineFile(path: string): Promise<MachineFile> {
   const hint = "Name a file that `patina fleet add` has written.";
   if (path !== "-" && !existsSync(path)) throw new AppError("config-invalid", `there is no file ${path}`, { hint });
-  const text = path === "-" ? await textOf(process.stdin) : await readSecret(path, "the host file");
+  const text = path === "-" ? await textOf(process.stdin) : await readSecret(path, "the join bundle");
   try {
     return machineFile.parse(JSON.parse(text));
   } catch (cause) {
-    throw new AppError("config-invalid", `${path} is no host file: ${messageOf(cause)}`, { cause, hint });
+    throw new AppError("config-invalid", `${path} is not a join bundle: ${messageOf(cause)}`, { cause, hint });
   }
 }

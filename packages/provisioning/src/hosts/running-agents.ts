@@ -60,7 +60,7 @@ function otherNode({ cluster, name, files }: MachineFile, nodeDir: string): Find
   if (named === undefined || node === undefined || named === node) return undefined;
   return problem(
     "data directory",
-    `${nodeDir} belongs to node ${node}, which is running, and the host file of ${name} names node ${named}`,
+    `${nodeDir} belongs to node ${node}, which is running, and the join bundle of ${name} names node ${named}`,
     `Check the address of ${name} with \`patina fleet list\`. To replace the running agent, stop it and move that directory away first.`,
   );
 }

@@ -49,7 +49,9 @@ export async function createJoinToken(
   assertReady(fleet, region);
   const wrong = networks.find((network) => !isNetwork(network));
   if (wrong !== undefined)
-    throw new AppError("bad-request", `--network ${wrong}: is no network`, { hint: "Write it as 10.1.0.0/16." });
+    throw new AppError("bad-request", `--network ${wrong}: is not a network in CIDR notation`, {
+      hint: "Write it as 10.1.0.0/16.",
+    });
   if (networks.length > NETWORKS_MAX)
     throw new AppError("bad-request", `a token has at most ${NETWORKS_MAX} networks`, { hint: "Make several tokens." });
   if (forMs <= 0) throw new AppError("bad-request", "--expires: must be more than 0", { hint: "Write it as 90d." });
@@ -78,7 +80,7 @@ function assertReady(fleet: FleetDir, region: string): void {
     });
   }
   if (nextRound(fleet, region) !== "use") return;
-  throw new AppError("not-ready", `the hosts of ${region} do not use its new authority yet`, {
+  throw new AppError("not-ready", `the hosts of ${region} do not use its new CA yet`, {
     hint: `Run the second round of \`patina fleet rotate --region ${region}\` first.`,
   });
 }

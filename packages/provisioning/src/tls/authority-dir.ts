@@ -70,15 +70,15 @@ export async function createAuthorityDir(
   const { crt, key, keyring } = pathsIn(dir);
   const isThere = existsSync(crt) || existsSync(key);
   if (isThere && !replace) {
-    throw new AppError("data-dir-not-empty", `${dir} already has an authority`, {
-      hint: "Add --replace for a new authority. Members trust both until the next replacement.",
+    throw new AppError("data-dir-not-empty", `${dir} already has a CA`, {
+      hint: "Add --replace to create a new CA. Members trust both until the next replacement.",
     });
   }
   const made = await createAuthority(cluster, validFor(days, systemNow().wallMs), newNodeId());
   const before = certificateIn(crt);
   const named = before && authorityClusterOf(new X509Certificate(before));
   if (before !== undefined && named !== cluster) {
-    throw new AppError("bad-request", `${dir} is the authority of ${named ?? "no cluster"}, not of ${cluster}`);
+    throw new AppError("bad-request", `${dir} is the CA of ${named ?? "no cluster"}, not of ${cluster}`);
   }
   const signers =
     before === undefined ? [] : authoritiesIn({ ca: decodePem(readFileSync(crt), crt) }).filter(isSignersAuthority);
@@ -107,9 +107,7 @@ export async function createAuthorityDir(
  */
 export async function signersAuthorityIn(dir: string): Promise<Authority | undefined> {
   const { signers } = pathsIn(dir);
-  return existsSync(signers)
-    ? openAuthorityFile(await readSecret(signers, "the signers' authority"), signers)
-    : undefined;
+  return existsSync(signers) ? openAuthorityFile(await readSecret(signers, "the signers' CA"), signers) : undefined;
 }
 
 /** Creates a signers' CA that expires together with the cluster's CA. An earlier signers' CA stays trusted. */
@@ -141,13 +139,13 @@ export function isAuthorityDir(dir: string): boolean {
 export async function openAuthorityDir(dir: string): Promise<AuthorityDir> {
   const { crt, key, keyring } = pathsIn(dir);
   if (!existsSync(crt)) {
-    throw new AppError("config-invalid", `there is no authority in ${dir}`, {
+    throw new AppError("config-invalid", `there is no CA in ${dir}`, {
       hint: "Make one: patina tls ca DIR --region NAME",
     });
   }
   if (!existsSync(key)) {
     throw new AppError("config-invalid", `${key} is missing, so no certificate can be issued`, {
-      hint: `Copy it from its backup, or make a new authority: patina tls ca ${dir} --region NAME --replace`,
+      hint: `Copy it from its backup, or make a new CA: patina tls ca ${dir} --region NAME --replace`,
     });
   }
   if (!existsSync(keyring)) {
@@ -158,7 +156,7 @@ export async function openAuthorityDir(dir: string): Promise<AuthorityDir> {
   const trusted = decodePem(readFileSync(crt), crt);
   const certificate = certificateIn(crt) ?? "";
   return {
-    authority: openAuthority({ certificate, key: await readSecret(key, "the authority's key") }, dir),
+    authority: openAuthority({ certificate, key: await readSecret(key, "the CA's key") }, dir),
     trusted,
     keyring: await readSecret(keyring, "the keyring"),
   };

@@ -117,8 +117,8 @@ async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Pr
   const { wallMs } = systemNow();
   const endMs = expiryOf(new X509Certificate(from.authority.certificate));
   if (endMs <= wallMs) {
-    throw new AppError("config-invalid", `the authority expired at ${new Date(endMs).toISOString()}`, {
-      hint: "Make a new authority, and copy its ca.crt to every member first: patina tls ca DIR --region NAME --replace",
+    throw new AppError("config-invalid", `the CA expired at ${new Date(endMs).toISOString()}`, {
+      hint: "Make a new CA, and copy its ca.crt to every member first: patina tls ca DIR --region NAME --replace",
     });
   }
   const wanted = validFor(days, wallMs);

@@ -171,6 +171,6 @@ function whyAbsent({ node }: Instance, workers: readonly Worker[] | undefined): 
   if (worker === undefined) return "no worker has its node's name: the node is external, or has no registrar";
   const registrar = worker.registrars["consul"];
   if (registrar === undefined) return "its node has no registrar with --from-consul";
-  if (registrar !== "running") return "its node's registrar has ended, or cannot read Consul: see its log";
+  if (registrar !== "running") return "its node's registrar has stopped, or cannot read Consul: see its log";
   return "its registrar's token may not read it, or `patina status` says why it is left out";
 }

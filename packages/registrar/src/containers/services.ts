@@ -91,7 +91,7 @@ function namesIn(reading: Reading): Named[] {
   const idle = portsWith(labels, "\\w+").filter(
     (port) => !ignored.includes(port) && !all.some((it) => it.port === port),
   );
-  for (const port of idle) say(`has settings for port ${port}, which is no service: add SERVICE_${port}_NAME`);
+  for (const port of idle) say(`has settings for port ${port}, which has no service name: add SERVICE_${port}_NAME`);
   const unused = Object.keys(labels).filter(
     (key) =>
       /^patina\.(port|check)$/.test(key) ||

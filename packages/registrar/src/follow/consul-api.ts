@@ -74,7 +74,7 @@ export class ConsulApi {
     const host = socketPath === undefined ? address.replace(/^https?:\/\//, "").replace(/\/$/, "") : "localhost";
     const url = `http${isSecure ? "s" : ""}://${/^:\d/.test(host) ? "127.0.0.1" : ""}${host}`;
     if (!URL.canParse(url) || /@|:\/\//.test(host))
-      throw new AppError("config-invalid", "CONSUL_HTTP_ADDR is no address", {
+      throw new AppError("config-invalid", "CONSUL_HTTP_ADDR is not a valid address", {
         hint: "Write HOST:PORT, https://HOST:PORT or unix:///PATH, without a password.",
       });
     this.#env = env;

@@ -62,9 +62,9 @@ export async function refuseForeignRows(
   const [id, origin] = foreign.map(String);
   throw new OriginError(
     "name-taken",
-    `another Kubernetes cluster has rows under the name ${cluster}: ${id} came from the authority ${origin}, and this API server has ${signer}`,
+    `another Kubernetes cluster has rows under the name ${cluster}: ${id} came from the CA ${origin}, and this API server has ${signer}`,
     {
-      hint: `Give this cluster another name. If it was rebuilt or has a new authority, delete the old rows with \`patina register --kubernetes ${cluster} --leave\`, and start again.`,
+      hint: `Give this cluster another name. If it was rebuilt or has a new CA, delete the old rows with \`patina register --kubernetes ${cluster} --leave\`, and start again.`,
     },
   );
 }

@@ -195,7 +195,7 @@ export async function tellAgents(
 }
 
 const READY = "is ready";
-const RESTARTING = "restarts, and fetches the checkpoint";
+const RESTARTING = "is restarting and fetching the checkpoint";
 
 /**
  * Prompts the agent to switch if it has not yet, and describes its progress. Returns undefined if it does not respond.
@@ -210,7 +210,7 @@ async function advance(agent: FleetAgent, { cluster, generation }: RestorePlan):
     }
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
     const { ready } = await client.call(API.getReadiness);
-    return ready ? READY : "has the data, and looks for the other members";
+    return ready ? READY : "has the data, and is looking for the other members";
   } catch (thrown) {
     return isUnreachable(thrown) ? RESTARTING : `answers ${asAppError(thrown).code}: ${messageOf(thrown)}`;
   }

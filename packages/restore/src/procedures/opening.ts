@@ -174,7 +174,7 @@ async function tokenWitnesses(
   } catch (thrown) {
     if (!isUnreadable(thrown)) throw thrown;
     say(
-      `the latest checkpoint does not tell its tokens, so check \`patina token list --region ${cluster}\` afterwards: ${thrown.message}`,
+      `cannot read the tokens in the latest checkpoint, so check \`patina token list --region ${cluster}\` afterwards: ${thrown.message}`,
     );
   }
   return witnesses;

@@ -66,12 +66,14 @@ export async function storeIfAhead(
   const asked = [ahead, running.filter((agent) => !ahead.includes(agent))].flatMap((group) =>
     group.slice(0, STORING_MAX),
   );
-  say("agents have stamps from the future: taking checkpoints of their present data");
+  say("agents have timestamps from the future: taking checkpoints of their current data");
   await mapLimited(asked, async ({ api, name }) => {
     try {
       await new PatinaClient(api).call(API.createCheckpoint, { timeoutMs: UPLOAD_MS_MAX });
     } catch (thrown) {
-      say(`${name} takes none, so rows that only it has are put aside: ${messageOf(thrown)}`);
+      say(
+        `${name} could not take a checkpoint, so rows that only this agent has will be set aside: ${messageOf(thrown)}`,
+      );
     }
   });
 }
@@ -86,11 +88,11 @@ export async function bringToPresent(
   nowMs: number,
 ): Promise<boolean> {
   if (!branches.some((chain) => isAhead(BigInt(tipOf(chain).hlc), nowMs))) return false;
-  restore.say?.("the data has stamps from the future, which are lowered to the present");
+  restore.say?.("the data has timestamps from the future, which are lowered to the present");
   const deletions = await deletionsOfOthers(restore, database, nowMs);
   for (const { table, values } of deletions)
     restore.say?.(
-      `${table} (${Object.values(values).join(", ")}) has such a stamp, and another member has deleted it: it stays deleted`,
+      `${table} (${Object.values(values).join(", ")}) has a future timestamp, and another member has deleted it: it stays deleted`,
     );
   restampImage(database, deletions, { node: newNodeId(), wallMs: nowMs });
   return true;
@@ -106,7 +108,7 @@ async function deletionsOfOthers(restore: RestoreState, database: string, nowMs:
     return await withRestoredState(sound, (state) => deletionsBeatenIn(database, state.database, nowMs));
   } catch (thrown) {
     if (!(thrown instanceof AppError && /^checkpoint-|^disk-full$/.test(thrown.code))) throw thrown;
-    restore.say?.(`cannot look for deletions that such stamps have beaten: ${thrown.message}`);
+    restore.say?.(`cannot look for deletions that future timestamps have overridden: ${thrown.message}`);
     return [];
   }
 }

@@ -26,7 +26,7 @@ export function whyUnfit(
   const isSameMove = arrival.from === from && (arrival.state === "begun" || isMarked);
   const isUnused = arrival.state === "none" && !hasCheckpoints;
   if (isSameMove || (isUnused && !isMarked)) return undefined;
-  const what = isMarked ? `has no copy of ${from}, although the mark there names it` : "is in use already";
+  const what = isMarked ? `has no copy of ${from}, although the move record there names it` : "is in use already";
   return new AppError("store-differs", `${url} ${what}`, {
     hint: isMarked
       ? `Check the URL's credentials and endpoint. If that copy is lost, delete sealing/moved-* in ${from}, and move again.`

@@ -80,17 +80,17 @@ export function openAuthorityFile(pem: string, source: string): Authority {
 
 /** Validates a CA. Throws `config-invalid` if the certificate is not a cluster's CA, or the key does not match it. */
 export function openAuthority({ certificate, key }: KeyPair, source: string): Authority {
-  const hint = "Name a directory that `patina tls ca` has made.";
+  const hint = "Use a directory that was created by `patina tls ca`.";
   let parsed: X509Certificate;
   try {
     parsed = parseCertificate(certificate);
-    if (!parsed.checkPrivateKey(createPrivateKey(key))) throw new Error("the key is not the certificate's");
+    if (!parsed.checkPrivateKey(createPrivateKey(key))) throw new Error("the key does not match the certificate");
   } catch (cause) {
-    throw new AppError("config-invalid", `${source} is not an authority: ${messageOf(cause)}`, { cause, hint });
+    throw new AppError("config-invalid", `${source} is not a CA: ${messageOf(cause)}`, { cause, hint });
   }
   const cluster = authorityClusterOf(parsed);
   if (cluster === undefined) {
-    throw new AppError("config-invalid", `${source} is not an authority of a cluster`, { hint });
+    throw new AppError("config-invalid", `${source} is not the CA of a Patina cluster`, { hint });
   }
   return { cluster, certificate, key };
 }

@@ -46,13 +46,13 @@ export function parseCredentials(texts: CredentialTexts): Credentials {
   const [leaf, ...intermediates] = certificatesIn(texts.certificate, "cert");
   if (leaf === undefined) throw invalid("cert", "it holds no certificate");
   if (leaf.publicKey.asymmetricKeyDetails?.namedCurve !== CURVE) {
-    throw invalid("cert", "its key is not of the curve P-256, with which a member signs");
+    throw invalid("cert", "its key does not use the curve P-256, which members need to sign requests");
   }
   if (!leaf.checkPrivateKey(privateKey(texts.key))) throw invalid("key", "it is not the key of the certificate");
   const self = memberNameOf(leaf);
   if (self === undefined) throw invalid("cert", "it does not name a member (patina://<cluster>/<role>/<node id>)");
   const issuer = [...intermediates, ...authorities].find((it) => leaf.checkIssued(it) && leaf.verify(it.publicKey));
-  if (issuer === undefined) throw invalid("cert", "none of the authorities in gossip.tls.ca has signed it");
+  if (issuer === undefined) throw invalid("cert", "none of the CAs in gossip.tls.ca has signed it");
   const authorityExpiresMs = Math.min(...authorities.map(expiryOf));
   return {
     ...texts,
@@ -67,7 +67,7 @@ export function parseCredentials(texts: CredentialTexts): Credentials {
 /** Why the certificate is not valid at that time, or undefined if it is valid. */
 export function validityProblem({ validFromMs, expiresMs }: Credentials, wallMs: number): string | undefined {
   if (wallMs < validFromMs) return `it is not valid before ${new Date(validFromMs).toISOString()}`;
-  return wallMs < expiresMs ? undefined : `it has expired at ${new Date(expiresMs).toISOString()}`;
+  return wallMs < expiresMs ? undefined : `it expired at ${new Date(expiresMs).toISOString()}`;
 }
 
 export function authoritiesIn({ ca }: Pick<CredentialTexts, "ca">): X509Certificate[] {

@@ -40,7 +40,7 @@ export async function signApplication(wanted: z.infer<typeof claims>, key: strin
 export async function readApplication(text: string): Promise<Application> {
   const read = await readWithKey(TYPE, claims, text);
   if (read !== undefined) return { ...read.claims, publicKey: read.publicKey, node: nodeOfKey(read.publicKey) };
-  throw new AppError("bad-request", "the body is not a host's signed application with a name and an address", {
+  throw new AppError("bad-request", "the body is not a signed enrolment request with a name and an address", {
     hint: "Enrol with `patina join URL --token TOKEN`.",
   });
 }

@@ -51,7 +51,7 @@ export async function readJoinToken(text: string): Promise<JoinToken> {
   const [, id, signed = ""] = FORM.exec(text) ?? [];
   const read = await readWithKey(TYPE, grant, signed);
   if (read !== undefined && read.claims.id === id) return { ...read.claims, authorityKey: read.publicKey };
-  const why = text.startsWith(PREFIX) ? "the join token is incomplete or was changed" : "this is no join token";
+  const why = text.startsWith(PREFIX) ? "the join token is incomplete or was changed" : "this is not a join token";
   throw new AppError("join-token-refused", why, {
     hint: `Use the whole line that \`patina fleet token --region REGION\` prints. It begins with ${PREFIX}.`,
   });
@@ -60,7 +60,7 @@ export async function readJoinToken(text: string): Promise<JoinToken> {
 /** Throws `join-token-refused`. */
 export function refuseExpired({ id, region, expiresMs }: JoinGrant, nowMs: number): void {
   if (nowMs < expiresMs) return;
-  throw new AppError("join-token-refused", `the join token ${id} has expired at ${new Date(expiresMs).toISOString()}`, {
+  throw new AppError("join-token-refused", `the join token ${id} expired at ${new Date(expiresMs).toISOString()}`, {
     hint: `Run \`patina token extend ${id} --region ${region}\`, or make another: patina fleet token --region ${region}`,
   });
 }

@@ -49,7 +49,7 @@ export async function readSecurity(paths: SecurityPaths, cluster: string, role: 
     throw new AppError(
       "config-invalid",
       `gossip.tls.cert: ${paths.cert} is for a ${self.role} member of ${self.cluster}, not a ${role} member of ${cluster}`,
-      { hint: "Issue one with the authority of this cluster: `patina tls issue --ca DIR --out DIR`." },
+      { hint: "Issue a certificate with this cluster's CA: `patina tls issue --ca DIR --out DIR`." },
     );
   }
   return { credentials, keyring: parseKeyring(keyring, paths.keyring) };
@@ -77,7 +77,7 @@ async function readText(path: string, what: string, forbiddenMode = 0): Promise<
       hint: `chmod 600 ${path}`,
     });
   }
-  if (size > FILE_BYTES_MAX) throw new AppError("config-invalid", `${what}: ${path} has ${size} bytes`);
+  if (size > FILE_BYTES_MAX) throw new AppError("config-invalid", `${what}: ${path} is too large (${size} bytes)`);
   return decodePem(await orThrowInvalid(what, readFile(path)), path);
 }
 

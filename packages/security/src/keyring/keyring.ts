@@ -49,7 +49,7 @@ export function lastEpoch(ring: Keyring): number {
 export function installKey(ring: Keyring, key: Uint8Array): Keyring {
   if (newestEpoch(ring) !== ring.primary) {
     throw new AppError("bad-request", `the key of epoch ${newestEpoch(ring)} is installed and not used yet`, {
-      hint: "Finish its rotation first: use, then remove.",
+      hint: "Finish that key's rotation first, with the steps `use` and then `remove`.",
     });
   }
   if (ring.keys.length === KEYS_MAX) {
@@ -62,7 +62,7 @@ export function installKey(ring: Keyring, key: Uint8Array): Keyring {
 export function useNewestKey(ring: Keyring): Keyring {
   const newest = newestEpoch(ring);
   if (newest === ring.primary) {
-    throw new AppError("bad-request", `epoch ${newest} is the newest, and in use`, {
+    throw new AppError("bad-request", `the newest key (epoch ${newest}) is already in use`, {
       hint: "Install a new key first.",
     });
   }

@@ -66,7 +66,7 @@ async function readOne(dir: string, name: string): Promise<X509Certificate[] | s
   const path = join(dir, name);
   try {
     const { size } = await stat(path);
-    if (size > FILE_BYTES_MAX) return `${path} has ${size} bytes`;
+    if (size > FILE_BYTES_MAX) return `${path} is too large (${size} bytes)`;
     const text = decodePem(await readFile(path), path);
     const certificates = (text.match(BLOCK) ?? []).map(parseCertificate);
     const problem = problemOf(certificates, text.match(BLOCK_START)?.length ?? 0, regionOf(name));
@@ -83,10 +83,11 @@ async function readOne(dir: string, name: string): Promise<X509Certificate[] | s
  */
 function problemOf(certificates: readonly X509Certificate[], blocksBegun: number, region: string): string | undefined {
   if (certificates.length === 0) return "contains no complete certificate";
-  if (certificates.length < blocksBegun) return "contains more than complete certificates: is it being copied?";
-  if (certificates.some(({ ca }) => !ca)) return "contains more than authority certificates";
+  if (certificates.length < blocksBegun)
+    return "contains a PEM block that is not a complete certificate: is it being copied?";
+  if (certificates.some(({ ca }) => !ca)) return "contains a certificate that is not a CA";
   const other = certificates.map(authorityClusterOf).find((cluster) => cluster !== undefined && cluster !== region);
-  return other === undefined ? undefined : `has an authority of ${other}, not of ${region}`;
+  return other === undefined ? undefined : `contains the CA of ${other}, not of ${region}`;
 }
 
 function regionOf(name: string): string {

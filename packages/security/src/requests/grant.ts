@@ -46,7 +46,7 @@ export function grantedBy(
     const signer = certifiedBy(leaf, authoritiesOf, at);
     if ("refused" in signer) return signer;
     if (signer.cluster !== cluster || signer.right !== "operate")
-      return { refused: `${signer.name} is no operator of ${cluster}` };
+      return { refused: `${signer.name} is not an operator of ${cluster}` };
     const isSigned = verify("sha256", signedText(token, at), leaf.publicKey, Buffer.from(signature, "base64"));
     return isSigned ? signer : { refused: "the signature is for another token" };
   } catch (thrown) {

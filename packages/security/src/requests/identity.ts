@@ -49,10 +49,10 @@ export function certifiedBy(
   const cluster = member?.cluster ?? client?.cluster;
   if (cluster === undefined) return { refused: "its certificate names neither a member nor a client" };
   const issuer = authoritiesOf(cluster).find((each) => leaf.checkIssued(each) && leaf.verify(each.publicKey));
-  if (issuer === undefined) return { refused: `no authority that is known for ${cluster} has signed its certificate` };
+  if (issuer === undefined) return { refused: `its certificate is not signed by a known CA of ${cluster}` };
   // The key of the signers' CA is stored on the workers that enrol hosts, so it must grant no more than a worker has.
   if (isSignersAuthority(issuer) && member?.role !== "regional")
-    return { refused: "the signers' authority has signed its certificate, and counts for workers only" };
+    return { refused: "its certificate is signed by the signers' CA, which is valid only for workers" };
   const [problem] = [leaf, issuer].flatMap((each) => validityProblemOf(each, nowMs) ?? []);
   if (problem !== undefined) return { refused: problem };
   const expiresMs = Math.min(Date.parse(leaf.validTo), Date.parse(issuer.validTo));

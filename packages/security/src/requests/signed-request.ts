@@ -75,7 +75,8 @@ export async function verifyRequest(
     const name = memberNameOf(leaf);
     if (name?.role !== "regional") return { refused: "its certificate does not belong to a member of a region" };
     const issuer = authoritiesOf(name.cluster).find((each) => leaf.checkIssued(each) && leaf.verify(each.publicKey));
-    if (issuer === undefined) return { refused: `no authority that is known for region ${name.cluster} has signed it` };
+    if (issuer === undefined)
+      return { refused: `its certificate is not signed by a known CA of region ${name.cluster}` };
     const [validityProblem] = [leaf, issuer].flatMap((each) => validityProblemOf(each, nowMs) ?? []);
     if (validityProblem !== undefined) return { refused: validityProblem };
     const { payload, protectedHeader } = await compactVerify(token, leaf.publicKey, { algorithms: [ALGORITHM] });

@@ -11,7 +11,7 @@ export interface JsonMistake extends TextPosition {
 }
 
 export const JSON_HINT =
-  'Correct it there. JSON has "straight double quotes", no comments, and no comma before ] or }.';
+  'Correct the JSON at that position. JSON needs "straight double quotes", and allows no comments and no comma before ] or }.';
 
 /** Throws an error with `options.code` if the file cannot be read or parsed. */
 export function readJsonFile(path: string, options: TextOptions): unknown {

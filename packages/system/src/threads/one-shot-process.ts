@@ -59,7 +59,7 @@ export class OneShotProcess<Request> {
         "too-many",
         `this agent is ${this.#what}, and ${REQUESTS_WAITING_MAX} more requests are waiting`,
         {
-          hint: "Wait for it, or ask another agent.",
+          hint: "Try again later, or ask another agent.",
         },
       );
     }
@@ -106,7 +106,7 @@ async function outcomeOf(child: ChildProcess, silentSecondsMax: number): Promise
     child.kill("SIGKILL");
   });
   return new Promise<ThreadReply | string>((resolve) => {
-    child.on("exit", (status, signal) => resolve(reply ?? `its process ended with ${signal ?? `status ${status}`}`));
+    child.on("exit", (status, signal) => resolve(reply ?? `its process exited with ${signal ?? `status ${status}`}`));
     child.on("error", (thrown) => resolve(thrown.message)); // The process never started, so no `exit` event follows.
   }).finally(stopWatching);
 }

@@ -30,7 +30,9 @@ export function errorOf({ code, message, hint, details = {} }: ThreadReply & { o
 }
 
 export function workFailed(what: string, why: string): AppError {
-  return new AppError("internal", `${what} failed: ${why}`, { hint: "Try again: it restarts on its own." });
+  return new AppError("internal", `${what} failed: ${why}`, {
+    hint: "Try again. The failed thread or process is restarted automatically.",
+  });
 }
 
 export function stopping(): AppError {

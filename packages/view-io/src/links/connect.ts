@@ -94,7 +94,7 @@ class SocketChannel<Part> implements Channel {
       return this.#fail("it sent text that is not JSON");
     }
     if (replies.some((reply) => typeof reply !== "object" || reply === null))
-      return this.#fail("it sent no reply of a link");
+      return this.#fail("it sent a message that is not a valid reply");
     for (const reply of replies) if (!this.#isClosed) this.#events.onReply(reply);
   }
 

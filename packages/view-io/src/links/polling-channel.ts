@@ -46,7 +46,10 @@ export class PollingChannel<Part> implements Channel {
   #all: { readonly over: AbortController; heardMs: number } | undefined;
   #without: string | undefined;
   #isClosed = false;
-  readonly #unused = setTimeout(() => this.#end("it was polled, and may have a link by now"), UNUSED_MAX_MS).unref();
+  readonly #unused = setTimeout(
+    () => this.#end("polling has stopped, so that a WebSocket can be tried again"),
+    UNUSED_MAX_MS,
+  ).unref();
 
   constructor(agent: PolledAgent<Part>, events: ChannelEvents<Part>) {
     this.#agent = agent;

@@ -72,7 +72,7 @@ class WatchSocket {
     const app = wanted.watch;
     if (this.#open.has(app)) return;
     if (this.#open.size >= APPS_PER_SOCKET_MAX || this.#underWay >= WATCHES_PER_SOCKET_MAX) {
-      throw new AppError("too-many", `${APPS_PER_SOCKET_MAX} apps on one socket`, {
+      throw new AppError("too-many", `a client can watch at most ${APPS_PER_SOCKET_MAX} apps on one socket`, {
         hint: "Unwatch some, or open another socket.",
       });
     }

@@ -300,7 +300,7 @@ export class Catalog {
 
   #whyMissing({ link, retryMs }: Region): string {
     if (retryMs === undefined) return link.failure ?? "its agents are still catching up";
-    return `the catalog takes ${this.#options.machinesMax} machines: let the tools ask each region's own agents`;
+    return `the catalog holds at most ${this.#options.machinesMax} machines: point your tools at each region's own agents`;
   }
 }
 

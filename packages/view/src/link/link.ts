@@ -21,7 +21,7 @@ import { type Caller, Round, type Told, toldBy } from "./round.js";
 /** The fraction of a request's deadline that an agent may spend waiting for a write. */
 const WAIT_SHARE = 0.8;
 const SILENT = "it does not answer";
-const OUTDONE = "another agent answers better";
+const OUTDONE = "a healthier agent has replaced it";
 
 export class Link<Part> {
   readonly mirror: Mirror<Part>;

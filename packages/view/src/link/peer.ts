@@ -94,7 +94,7 @@ export class Peer<Part> {
     try {
       reply = receiver.take(sent);
     } catch (thrown) {
-      return events.onClosed(this, `it sent a reply that makes no sense: ${messageOf(thrown)}`);
+      return events.onClosed(this, `it sent an invalid reply: ${messageOf(thrown)}`);
     }
     if (reply === undefined) return;
     if ("whole" in reply) this.isLoading = false;

@@ -79,7 +79,10 @@ export class HeldApps {
   #admit(share: Share, isName: boolean): void {
     const { appsMax } = this.#options.config;
     const refuse = (what: string): never => {
-      throw new AppError("too-many", `this router follows too many ${what}, and this worker has its share of them`);
+      throw new AppError(
+        "too-many",
+        `this router subscribes to too many ${what}, and this worker has used up its share of them`,
+      );
     };
     if (this.#held.endpoints.size + this.#held.rows.size >= appsMax * OPEN_PART && share.apps >= SHARE.apps)
       refuse("apps");

@@ -173,7 +173,7 @@ export class AppWatch {
     const seen = Number(number);
     const missed = this.#changes - seen;
     if (epoch !== this.#epoch || !Number.isSafeInteger(seen) || missed < 0) {
-      return [lineOf({ reset: "the token is of another agent, or of a watch that has ended" }), this.snapshot()];
+      return [lineOf({ reset: "the token is from another agent, or from a watch that has ended" }), this.snapshot()];
     }
     if (missed > this.#history.length) return [lineOf({ lagged: missed }), this.snapshot()];
     return missed === 0 ? [] : this.#history.slice(-missed);

@@ -28,7 +28,7 @@ export function carryOver(next: FleetPart, before: Before<FleetPart>, keepMs: nu
     // A lost region stays lost until some router has contact with it.
     const isLost = next.regions.some(({ region, contact }) => region === last.region && contact === "lost");
     const verdict = isLost ? { contact: "lost" as const } : {};
-    const note = reason ?? "the router's map is not whole";
+    const note = reason ?? "the router's map is incomplete";
     const form = before.part.short === true && next.short !== true ? { shortened: true as const } : {};
     return ageMs > keepMs
       ? []

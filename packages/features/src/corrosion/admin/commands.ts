@@ -31,7 +31,7 @@ const INSTEAD: ReadonlyMap<string, string> = new Map([
     "Cluster SetId",
     "a cluster is known by cluster.name, and `patina region restore --region REGION --from latest` starts a new generation of it",
   ],
-  ["Sync", "agents close gaps on their own, and `patina verify` compares their copies"],
+  ["Sync", "agents close gaps on their own, and `patina verify` compares their replicas"],
   ["Actor", "GET /v1/digest of Patina's API shows the held versions"],
   ["Log", "set log.level in the configuration"],
 ]);

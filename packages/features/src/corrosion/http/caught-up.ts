@@ -20,7 +20,7 @@ export function tellingIfBehind(agent: CorrosionAgent, next: Listener): Listener
     if (request.headers[HEADER] !== "required") return next(request, response);
     const { status, message } = otherRefusal(
       new AppError("not-ready", "this agent has not caught up with its cluster, so it may lack rows", {
-        hint: "Ask another agent, or again in a moment.",
+        hint: "Use another agent, or try again in a moment.",
       }),
     );
     new Exchange(request, response).answer(status, message, JSON_TYPE);

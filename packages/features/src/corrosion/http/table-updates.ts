@@ -48,7 +48,7 @@ export class TableUpdates {
     for (const [table, text] of texts) {
       for (const response of this.#clients.get(table)?.keys() ?? []) {
         if (response.writableLength <= this.#agent.limits.updateBytesMax) response.write(text);
-        else this.#end(table, response, "lagged: too many updates wait for this client; read the table again");
+        else this.#end(table, response, "lagged: too many updates are waiting for this client; read the table again");
       }
     }
   }

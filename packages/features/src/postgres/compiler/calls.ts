@@ -37,7 +37,11 @@ export function compileCall(call: Call, scope: Scope): Typed {
   if (result.aggregated === undefined) {
     if (!hasClauses)
       return /^random(blob)?$/.test(call.name) ? { ...result, sql: forEachRow(result.sql, scope) } : result;
-    throw refusal("42809", `${call.name} is no aggregate function`, "Leave out DISTINCT, ORDER BY, FILTER and OVER.");
+    throw refusal(
+      "42809",
+      `${call.name} is not an aggregate function`,
+      "Leave out DISTINCT, ORDER BY, FILTER and OVER.",
+    );
   }
   const { aggregated, ...typed } = result;
   // SQLite allows DISTINCT only in aggregates with one argument, so collect the values in an array and join them.
@@ -231,5 +235,5 @@ export function keySql(value: Typed): string {
 
 export function assertOrdered(type: SqlType): void {
   if (type === "json" || itemOf(type) !== undefined)
-    throw unsupported(`sorting or grouping by ${type}`, "Use a value that ->> takes out.");
+    throw unsupported(`sorting or grouping by ${type}`, "Use a value that you extract with ->>.");
 }

@@ -42,7 +42,7 @@ export function converted(value: Typed, type: SqlType): Typed {
   if (from === type && type !== "int8" && type !== "float8") return settled(value);
   if (type === "json" && from === "text")
     return { sql: `json(patina_cast(${jsonText(value.sql)}, 'text', 'json', -1))`, type };
-  if (from === "json" && type === "text") throw unsupported("a cast of JSON to text", "Take a value out with ->>.");
+  if (from === "json" && type === "text") throw unsupported("a cast of JSON to text", "Extract a value with ->>.");
   if (itemOf(from) !== undefined && widens(from, type)) return coerce(value, type);
   if (!isCastable(from, type))
     throw unsupported(`a cast from ${from} to ${type}`, "Use extract, or cast to text first.");

@@ -27,7 +27,10 @@ function typesFor(rows: readonly (readonly (Typed | Column)[])[]): SqlType[] {
   return first.map((_, i) => {
     const values = rows.flatMap((row) => row[i] ?? []);
     if (values.some(({ type }) => type === "json" || itemOf(type) !== undefined)) {
-      throw unsupported("a comparison of JSON or of arrays", "Compare what ->> or a subscript takes out.");
+      throw unsupported(
+        "a comparison of JSON or of arrays",
+        "Extract a value with ->> or a subscript, and compare that.",
+      );
     }
     const type = commonType(values, true);
     return type === "unknown" ? "text" : type;

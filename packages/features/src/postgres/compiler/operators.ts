@@ -118,5 +118,5 @@ export function shiftedBy(time: Typed, months: number, microsSql: string): Typed
 
 function missing(operator: string, left: Typed, right: Typed): Error {
   const cause = `operator does not exist: ${typeOf(left)} ${operator} ${typeOf(right)}`;
-  return refusal("42883", cause, "Cast a side, as in value::bigint or value::timestamptz.");
+  return refusal("42883", cause, "Cast one operand, as in value::bigint or value::timestamptz.");
 }

@@ -109,7 +109,7 @@ export function fieldIn(fields: readonly Field[], table: string | undefined, nam
   const exact = alike.filter((field) => field.name === name);
   const [found, other] = exact.length > 0 ? exact : alike;
   if (other === undefined) return found;
-  throw refusal("42702", `column reference "${name}" is ambiguous`, "Put its table before it.");
+  throw refusal("42702", `column reference "${name}" is ambiguous`, "Qualify it with the name of its table.");
 }
 
 function typesOf({ columns }: Relation): SqlType[] {
@@ -133,5 +133,9 @@ export function tableFrom(relation: Relation): Table {
 
 export function assertWidth(found: number, wanted: number): void {
   if (found === wanted) return;
-  throw refusal("42601", `${found} columns stand where ${wanted} are needed`, "Give both sides as many columns.");
+  throw refusal(
+    "42601",
+    `found ${found} columns, but expected ${wanted}`,
+    "Give both sides the same number of columns.",
+  );
 }

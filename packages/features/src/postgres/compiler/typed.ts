@@ -88,7 +88,7 @@ export function coerce(value: Typed, type: SqlType): Typed {
   if (from === "any" && type === "text") return { sql: `CAST(${sql} AS TEXT)`, type };
   if (type === "any" && value.loose === "member") return { sql: value.native ?? `patina_scalar(${sql})`, type };
   if (widens(from, type)) return { sql, type, scale: scaleOf(value) };
-  throw refusal("42804", `a value of type ${from} stands where ${type} is needed`, `Cast it, as in value::${type}.`);
+  throw refusal("42804", `a value of type ${from} is used where ${type} is needed`, `Cast it, as in value::${type}.`);
 }
 
 /** Gives the type `text` to a value whose type is still unknown. */

@@ -119,6 +119,6 @@ function written(rows: Iterator<SqlValue[]>, columns: readonly Column[]): Iterat
 function cellText(value: SqlValue, column: Column): string | null {
   const text = value === null ? null : toText(value, column);
   if (text !== undefined) return text;
-  const cause = `column ${column.name} has a value that is no ${announcedFor(column.type).sqlName}`;
+  const cause = `column ${column.name} has a value that is not a valid ${announcedFor(column.type).sqlName}`;
   throw refusal("42804", cause, "Cast the column to text, or correct the row.");
 }

@@ -149,7 +149,7 @@ export class ExpressionReader {
         if (/^a?symmetric$/.test(this.#in.word()))
           throw unsupported(
             `BETWEEN ${this.#in.word().toUpperCase()}`,
-            "Put the ends in order with least and greatest.",
+            "Put the bounds in order with least and greatest.",
           );
         return {
           kind: "between",

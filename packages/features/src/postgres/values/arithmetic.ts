@@ -37,7 +37,7 @@ function numberOf(value: Value): number | bigint {
 function integerOf(value: Value): bigint {
   const number = numberOf(value);
   if (typeof number === "bigint" || Number.isSafeInteger(number)) return BigInt(number);
-  throw refusal("42804", `the value ${number} is no bigint`, "Cast the column to float8, or correct the row.");
+  throw refusal("42804", `the value ${number} is not a valid bigint`, "Cast the column to float8, or correct the row.");
 }
 
 function ofIntegers(operator: string, left: bigint, right: bigint): bigint {

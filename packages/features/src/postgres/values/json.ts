@@ -58,7 +58,7 @@ export function memberOf(json: string, key: string | number): string | null {
     // For index 0 or -1 of a scalar, `jsonb` returns the scalar but `json` returns NULL. The listener has one type for
     // both, so it cannot tell which is right.
     if (key !== 0 && key !== -1) return null;
-    throw unsupported("an item of a JSON value that is no array", "Keep the rows where json_type(value) = 'array'.");
+    throw unsupported("indexing a JSON value that is not an array", "Keep the rows where json_type(value) = 'array'.");
   }
   if (Array.isArray(whole) !== (typeof key === "number")) return null;
   const place = typeof key === "number" && key < 0 ? key + (whole as unknown[]).length : key;
@@ -105,7 +105,7 @@ export function memberText(json: string, key: string | number): string | null {
 function stringIn(member: string): string {
   const text = String(parsedJson(member));
   if (!/[\0\p{Surrogate}]/u.test(text)) return text;
-  throw unsupported("a JSON string with a NUL or half a character", "Take it out with ->.");
+  throw unsupported("a JSON string with a NUL or an unpaired surrogate", "Extract it with -> instead.");
 }
 
 export function lengthOfArray(json: string): bigint {

@@ -41,7 +41,7 @@ export function asPostgresError(thrown: unknown): PostgresError {
   if (typeof details["state"] === "string") return new PostgresError(details["state"], message, hint);
   // PostgreSQL accepts a NULL argument here, so report this as unsupported rather than as the client's mistake.
   if (/(ntile|nth_value) must be a positive integer$/.test(message))
-    return new PostgresError("0A000", message, "Give a number from 1 up, and no NULL.");
+    return new PostgresError("0A000", message, "Pass a number of at least 1, not NULL.");
   const state = BY_MESSAGE.find(([pattern]) => pattern.test(message))?.[1] ?? BY_CODE[code] ?? "XX000";
   if (state === "28P01") return new PostgresError(state, message, "Give a token as the password.");
   if (state === "57014") return new PostgresError(state, message, "A query may run for the agent's query.deadline_ms.");

@@ -101,7 +101,7 @@ export class Wire {
   async nextWithoutKind(): Promise<Fields> {
     const length = (await this.#take(4)).readUInt32BE();
     if (length < 4 || length > this.#bytesMax)
-      throw violation(`a message has ${length} bytes, and may have ${this.#bytesMax}`);
+      throw violation(`a message has ${length} bytes, but the limit is ${this.#bytesMax}`);
     return new Fields(await this.#take(length - 4));
   }
 

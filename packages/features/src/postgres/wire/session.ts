@@ -33,7 +33,7 @@ interface Portal {
 const BEHIND = new PostgresError(
   "01000",
   "this agent has not caught up with its cluster, so it may lack rows",
-  "Ask another agent, or again in a moment.",
+  "Use another agent, or try again in a moment.",
 );
 
 export class Session {

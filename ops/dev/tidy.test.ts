@@ -22,6 +22,7 @@ import {
   nothingIsLeftOver,
   onlyTablesSkipFormatting,
 } from "./tidy/shape.js";
+import { livenessHasOneRule } from "./tidy/liveness.js";
 import { testsBringTheirData, testsNeedTheirPrograms } from "./tidy/programs.js";
 import { missingReferences } from "./tidy/references.js";
 import { parse, readSources, type Rule, type Source } from "./tidy/source.js";
@@ -119,6 +120,15 @@ const HOUSE_RULES: readonly Held[] = [
     good: [
       ["global/src/features.ts", `export { dns } from "@patina/features/dns";`],
       ["packages/features/src/dns/feature.ts", `import { a } from "../context.js";\nimport { b } from "./b.js";`],
+    ],
+  },
+  {
+    sentence: "one function says whether a member is up",
+    rule: livenessHasOneRule,
+    bad: [["regional/src/a.ts", `const isUp = state === "alive";`]],
+    good: [
+      ["regional/src/a.ts", `const isUp = isUpFor("work", state);`],
+      ["packages/membership/src/a.ts", `const isUp = state === "alive";`],
     ],
   },
   {

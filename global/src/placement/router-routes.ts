@@ -4,6 +4,7 @@
  * and gives a worker the "roll call": the agents of its region that have recently contacted this router.
  */
 import { type DirectRoute, leaseOf, serve } from "@patina/api";
+import { isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { RollCall } from "@patina/endpoints";
@@ -68,7 +69,7 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
  * heartbeats.
  */
 function hearsMostRouters(daemon: Pick<Daemon, "members" | "nodeId" | "store">): boolean {
-  const heard = new Set(daemon.members().flatMap(({ nodeId, state }) => (state === "alive" ? nodeId : [])));
+  const heard = new Set(daemon.members().flatMap(({ nodeId, state }) => (isUpFor("work", state) ? nodeId : [])));
   const voters = daemon.store.members.voters();
   return voters.filter((node) => node === daemon.nodeId || heard.has(node)).length * 2 > voters.length;
 }

@@ -4,7 +4,7 @@
  * disks. The same applies to a standalone region when its fleet gets its first routers.
  */
 import { PatinaClient } from "@patina/api";
-import { messageOf, Rng } from "@patina/base";
+import { isUpFor, messageOf, Rng } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { defaultRouterConfig, gradeOf, type RegionState, type Rib } from "@patina/placement";
@@ -70,7 +70,7 @@ export function introduceToExistingRegions(
 }
 
 function introduceTo(daemon: Daemon, api: string, failureLevel: "debug" | "warn"): void {
-  const running = daemon.members().filter(({ state }) => state === "alive");
+  const running = daemon.members().filter(({ state }) => isUpFor("work", state));
   const body = { global: [daemon.apiUrl, ...running.map(({ meta }) => meta.api)] };
   new PatinaClient(api, { timeoutMs: TIMEOUT_MS })
     .call(API.introduceRouters, { body })

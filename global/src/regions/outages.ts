@@ -3,6 +3,7 @@
  * is live again. The live router with the lowest node id also passes the lost regions to `recordOutages`, so that each
  * outage is recorded once.
  */
+import { coordinatorOf } from "@patina/base";
 import { type Daemon, recordOutages } from "@patina/daemon";
 import { defaultLinkConfig, type RegionLinks } from "@patina/view";
 
@@ -37,7 +38,7 @@ export function recordRegionOutages(daemon: Daemon, links: RegionLinks, lost: ()
   recordOutages(daemon, "region", () => {
     const silentSinceMs = daemon.now().wallMs - defaultLinkConfig.lostAfterMs;
     since = new Map(lost().map((region) => [region, since.get(region) ?? silentSinceMs]));
-    const isFirst = daemon.members().every(({ state, nodeId }) => state !== "alive" || nodeId >= daemon.nodeId);
+    const isFirst = coordinatorOf(daemon.nodeId, daemon.members()) === daemon.nodeId;
     if (!isFirst || !daemon.hasSynced) return undefined;
     return { down: [...since].map(([name, sinceMs]) => ({ name, sinceMs, isStopped: false })), isUp };
   });

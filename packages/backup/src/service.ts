@@ -3,7 +3,7 @@
  * repair and prune the backup, serve the checkpoint API, and watch the object store for an operator's restore. Most
  * components have a `fault` property, which the agent reports to `patina status`.
  */
-import type { AppError } from "@patina/base";
+import { type AppError, isUpFor } from "@patina/base";
 import {
   type Claimant,
   DEFAULT_SCHEDULE,
@@ -289,7 +289,7 @@ export class CheckpointService {
 }
 
 export function aliveIn(members: ReturnType<RunningAgent["members"]>): string[] {
-  return members.flatMap(({ nodeId: node, state }) => (state === "alive" ? [node] : []));
+  return members.flatMap(({ nodeId: node, state }) => (isUpFor("work", state) ? [node] : []));
 }
 
 /** Announces a new checkpoint to all members, through a replicated table. */

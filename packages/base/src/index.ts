@@ -77,3 +77,4 @@ export type {
 export { durationMs } from "./duration.js";
 export { type ReadTime, readTime, TIME_FORMS } from "./read-time.js";
 export { type ClockFault, type TimeWitness, TrustedClock, witnessedMsOf } from "./trusted-clock.js";
+export { coordinatorAmong, coordinatorOf, isUpFor, type MemberState } from "./liveness.js";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { ALERTED_SEVERITIES } from "@patina/health";
 import { defaultAgentConfig } from "@patina/replication";
 import type { FleetPort } from "@patina/api";
-import type { AppError } from "@patina/base";
+import { type AppError, isUpFor } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { LiveQueriesHost, ReaderPool } from "@patina/queries";
 import {
@@ -196,7 +196,7 @@ function openEvents(
 
 async function openTime(config: DaemonConfig, security: Security | undefined, closing: Closing): Promise<Timekeeper> {
   const remembered = DataDir.peersIn(config.node_dir).flatMap(({ state, address }) =>
-    state === "alive" ? address : [],
+    isUpFor("work", state) ? address : [],
   );
   const time = await Timekeeper.open([...config.gossip.seeds, ...remembered], security?.credentials);
   closing.add(() => time.close());

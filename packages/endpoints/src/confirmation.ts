@@ -4,6 +4,7 @@
  * since) or `flapping` (it keeps losing contact). Endpoint lists then prefer the machines of other workers in the same
  * region. The decision changes no host's state, and is not stored. Design decision 96 gives the reasons.
  */
+import { isUpFor } from "@patina/base";
 import type { AgentSeen } from "./host-states.js";
 import type { Unconfirmed } from "./out.js";
 
@@ -66,7 +67,7 @@ export class Confirmation {
     const unconfirmed = new Map<string, Unconfirmed>();
     const confirmed = new Set([reader.worker]);
     // An agent whose own link drops finds most peers late seconds before it suspects enough of them to be in a minority.
-    const expected = peers.filter(({ state, isLate }) => isLate || state === "alive" || state === "suspect");
+    const expected = peers.filter(({ state, isLate }) => isLate || isUpFor("presence", state));
     const isCutOff = reader.isCutOff || expected.filter(({ isLate }) => isLate).length * 2 > expected.length;
     const judging = { ...reader, isCutOff };
     for (const peer of peers) {

@@ -4,6 +4,7 @@
  * a host's return takes effect immediately. A drain or a shutdown applies to a worker name in any state, and is handled
  * in `worker-orders.ts`.
  */
+import { isUpFor, type MemberState } from "@patina/base";
 
 /** What the observing agent knows about one agent of its region. */
 export interface AgentSeen {
@@ -11,7 +12,7 @@ export interface AgentSeen {
   /** Undefined for an agent of an earlier release, which does not record its worker name. */
   readonly worker: string | undefined;
   /** The agent's state in the membership protocol, or undefined if the protocol does not know the agent. */
-  readonly state: "alive" | "suspect" | "dead" | "left" | undefined;
+  readonly state: MemberState | undefined;
   /** False once the agent was evicted. */
   readonly isEnlisted: boolean;
   /** The agent was dead when the observing agent last ran. */
@@ -108,7 +109,7 @@ const GRACE_MS = {
 
 /** A suspected agent still counts as reachable, because most suspicions are refuted. */
 export function isHeard({ state }: AgentSeen): boolean {
-  return state === "alive" || state === "suspect";
+  return isUpFor("presence", state);
 }
 
 /** The agent's membership state or, failing that, what is recorded or remembered about how it went away. */

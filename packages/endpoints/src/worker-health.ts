@@ -6,6 +6,7 @@
  * newly unreachable hosts the state `doubted`, in which they keep their traffic. To find out which of them are really
  * down, it uses the routers' roll call: the list of agents that have recently contacted a router.
  */
+import { isUpFor } from "@patina/base";
 import {
   type AgentSeen,
   holderAmong,
@@ -212,7 +213,7 @@ function census(seen: readonly Seen[], askRouters: () => Roll | undefined) {
   const departed = seen.filter(({ agent, presence }) => presence === "silent" && !votes(agent, presence));
   // Suspects count as absent here, because an isolated agent suspects all its peers before it declares the first one
   // dead.
-  const heard = voters.filter(({ agent }) => agent.state === "alive").length;
+  const heard = voters.filter(({ agent }) => isUpFor("work", agent.state)).length;
   const isAsking = heard * 2 < voters.length + departed.length;
   const roll = isAsking ? askRouters() : undefined;
   const isMinority = heard * 2 < voters.length + departed.filter((it) => isRolled(it, roll)).length;

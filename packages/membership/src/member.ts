@@ -13,14 +13,14 @@
  *
  * This is the order of Das, Gupta and Motivala, "SWIM", 2002, section 4.2, with the boot number added in front.
  */
-import { isNodeId, type NodeId } from "@patina/base";
+import { isNodeId, isUpFor, type MemberState, type NodeId } from "@patina/base";
 
 export interface MemberMeta {
   /** Where the node serves HTTP, e.g. `http://127.0.0.1:4001`. */
   readonly api: string;
 }
 
-export type MemberState = "alive" | "suspect" | "dead" | "left";
+export type { MemberState };
 
 export interface Member {
   readonly nodeId: NodeId;
@@ -52,7 +52,7 @@ export function mergeMembers(a: Member, b: Member): Member {
 
 /** Whether the node is dead or has left. Its record is then kept as a tombstone, so delayed gossip cannot revive it. */
 export function isGone(member: Member): boolean {
-  return member.state === "dead" || member.state === "left";
+  return !isUpFor("presence", member.state);
 }
 
 /** Whether a value read from a file is a valid record. */

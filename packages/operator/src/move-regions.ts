@@ -5,7 +5,7 @@
  * if a competing move got there first.
  */
 import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, ERRORS, must } from "@patina/base";
+import { AppError, asAppError, ERRORS, isUpFor, must } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
 import type { MachineAt, MoveStep } from "@patina/moves";
 import { learnApi } from "./caller.js";
@@ -54,7 +54,7 @@ export async function openRegion(fleet: Fleet, name: string, failed: ReadonlySet
   const { members } = await ask({ name, client }, async () => client.call(API.listMembers));
   // A worker still counts as up for a while after its agent has gone. Its URL is dropped, because the address may
   // belong to another region by now.
-  const gone = new Set(members.flatMap(({ nodeId, state }) => (state === "left" || state === "dead" ? nodeId : [])));
+  const gone = new Set(members.flatMap(({ nodeId, state }) => (!isUpFor("presence", state) ? nodeId : [])));
   return { name, client, workers: workers.map((it) => (gone.has(it.node) ? { ...it, api: null } : it)), drained };
 }
 

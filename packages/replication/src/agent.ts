@@ -10,7 +10,15 @@
  * `handle(input, now)` and carry out the returned effects. Failure detection (membership) is separate, and has its own
  * thread in production, because a node with a busy database must not look dead.
  */
-import { type ClusterId, MalformedError, type NodeId, type Now, type Rng, unreachable } from "@patina/base";
+import {
+  type ClusterId,
+  coordinatorAmong,
+  MalformedError,
+  type NodeId,
+  type Now,
+  type Rng,
+  unreachable,
+} from "@patina/base";
 import { decodeFrame, type Frame, type Start } from "@patina/gossip";
 import type { Member, MemberState } from "@patina/membership";
 import { SeedDialer } from "./streams/seed-dialer.js";
@@ -339,7 +347,7 @@ export class Agent {
     const heardOf = this.#peers.lastHeardOfLive(now);
     for (const node of this.#reachability.unreached(up)) heardOf.delete(node);
     const isGone = (node: NodeId): boolean => !up.includes(node) || this.#reachability.isUnreachedByAll(node);
-    const isFirst = this.#streams.reachable().every((node) => node > this.#node);
+    const isFirst = coordinatorAmong(this.#node, this.#streams.reachable()) === this.#node;
     const isMissed = (node: NodeId): boolean => this.#peers.isMissed(node);
     const stateOf = (node: NodeId): MemberState | undefined => this.#peers.member(node)?.state;
     const returned = this.#marks.returns.nodes;

@@ -3,7 +3,7 @@
  * events. From this list, it chooses the peers to synchronise with, and those that must confirm after a restart that
  * this node's database is not an old copy. It also records when each member was last heard from, which eviction uses.
  */
-import type { NodeId, Now } from "@patina/base";
+import { isUpFor, type NodeId, type Now } from "@patina/base";
 import type { Member } from "@patina/membership";
 import type { AgentConfig } from "./config.js";
 import type { StorePort } from "./ports.js";
@@ -82,7 +82,9 @@ export class PeerSelection {
   /** Whether the member is suspected, or is alive but has lost a stream that it should have. */
   isMissed(node: NodeId): boolean {
     const state = this.#members.get(node)?.state;
-    return state === "suspect" || (state === "alive" && this.#lost.has(node) && this.#delivery.keepsStreamTo(node));
+    return (
+      state === "suspect" || (isUpFor("work", state) && this.#lost.has(node) && this.#delivery.keepsStreamTo(node))
+    );
   }
 
   get count(): number {
@@ -154,5 +156,5 @@ export class PeerSelection {
 }
 
 export function isUp({ state }: Member): boolean {
-  return state === "alive" || state === "suspect";
+  return isUpFor("presence", state);
 }

@@ -3,7 +3,7 @@
  * publishes the region's apps to the routers, and what it publishes, but does no I/O itself. This adapter answers its
  * questions from the agent's database and member list.
  */
-import type { Hlc } from "@patina/base";
+import { type Hlc, isUpFor } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { RegionMember, RegionView } from "@patina/border";
 import { Detail, type PlacementClass } from "../machines/detail.js";
@@ -39,7 +39,7 @@ export class StoreView implements RegionView {
   get hasSynced(): boolean {
     const { hasSynced, freshness, store } = this.#daemon;
     if (!hasSynced || freshness.isStuck) return false;
-    return !(store.refusesWrites && this.#daemon.members().some(({ state }) => state === "alive"));
+    return !(store.refusesWrites && this.#daemon.members().some(({ state }) => isUpFor("work", state)));
   }
 
   get definition(): number | undefined {

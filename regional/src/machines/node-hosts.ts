@@ -3,6 +3,7 @@
  * address separately from a service's address, and the two differ when a machine is a container with its own IP
  * address. `RegionParts` therefore sends these addresses along with an app's machines.
  */
+import { isUpFor } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { type DownWorkers, type MachineRow, parseAddress } from "@patina/endpoints";
 import { WORKERS_TABLE_NAME } from "@patina/database";
@@ -56,7 +57,7 @@ export class NodeHosts {
     return members.flatMap(({ nodeId, address, state }) => {
       const [worker, host] = [workers.all().get(nodeId), parseAddress(address)?.host];
       if (worker === undefined || host === undefined || hosts.get(worker) === host) return [];
-      if (hosts.has(worker) && (state !== "alive" || worker === owners.self.worker)) return [];
+      if (hosts.has(worker) && (!isUpFor("work", state) || worker === owners.self.worker)) return [];
       hosts.set(worker, host);
       return worker;
     });

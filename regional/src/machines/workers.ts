@@ -5,7 +5,7 @@
  * computes their states. `ops/guide/inside/hosts.md` describes the states.
  */
 import { isDeepStrictEqual } from "node:util";
-import { type ChangedRow, hlcToMs } from "@patina/base";
+import { type ChangedRow, hlcToMs, isUpFor } from "@patina/base";
 import {
   type Absence,
   type AgentSeen,
@@ -309,7 +309,7 @@ export class Workers {
         isRemoved: name !== undefined && removedNodes(store.orders.of(name)).includes(node),
         isInTransfer: worker !== undefined && isInTransfer(store.orders.of(worker), node, wallMs),
         isUnnamed: node === nodeId && workers.get(node) !== own,
-        elders: name === undefined || state !== "alive" ? [] : this.#eldersOf(node, name),
+        elders: name === undefined || !isUpFor("work", state) ? [] : this.#eldersOf(node, name),
       };
       return { node, worker, state, departure, wasDead, awaitedForMs, isBehind, ...standing };
     });

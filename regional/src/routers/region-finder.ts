@@ -10,7 +10,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, Rng, usableApi } from "@patina/base";
+import { AppError, asAppError, isUpFor, Rng, usableApi } from "@patina/base";
 import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type Roll, ROLL_CALL, Rolls } from "@patina/endpoints";
@@ -42,7 +42,7 @@ const regionsDocument = z.object({
 });
 const membersDocument = z.object({ cluster: z.object({ name: z.string() }), self: z.object({ address: z.string() }) });
 
-const isLive = (state: string | undefined): boolean => state === "alive" || state === "suspect";
+const isLive = (state: string | undefined): boolean => isUpFor("presence", state);
 
 export class RegionFinder implements Witness {
   readonly #daemon: Daemon;
@@ -102,7 +102,7 @@ export class RegionFinder implements Witness {
   }
 
   get #live(): number {
-    return this.#daemon.members().filter(({ state }) => state === "alive").length + 1;
+    return this.#daemon.members().filter(({ state }) => isUpFor("work", state)).length + 1;
   }
 
   async #follow(): Promise<void> {

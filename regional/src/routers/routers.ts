@@ -7,7 +7,7 @@
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { PatinaClient } from "@patina/api";
-import { Rng } from "@patina/base";
+import { isUpFor, Rng } from "@patina/base";
 import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/border";
@@ -162,7 +162,7 @@ export class Routers {
   async #round(agent: Agent): Promise<void> {
     const answers = await this.#askRouters();
     this.#use(afterAnswers(this.#list, answers));
-    const peers = agent.members().filter(({ state }) => state === "alive");
+    const peers = agent.members().filter(({ state }) => isUpFor("work", state));
     if (answers.size > 0) {
       // The pause is random, so that a region's workers do not all ask at once, and one of them always has a recent
       // list.
@@ -189,7 +189,7 @@ export class Routers {
       if ((await this.#ask(api, API.getIndex, z.object({}))) === undefined) return;
       const answer = await this.#ask(api, API.listMembers, membersDocument);
       if (answer === undefined) return;
-      const running = [answer.self, ...answer.members].filter(({ state }) => state === "alive" || state === "suspect");
+      const running = [answer.self, ...answer.members].filter(({ state }) => isUpFor("presence", state));
       answers.set(
         api,
         running.map(({ meta }) => meta.api),

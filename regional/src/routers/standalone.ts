@@ -4,7 +4,7 @@
  * Such a worker would report every app of another region as absent. A worker therefore asks its peers for routers
  * before it trusts the setting: after it starts, and again whenever its replica has been stale.
  */
-import { Rng } from "@patina/base";
+import { isUpFor, Rng } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { everySeconds, newSeed, systemNow } from "@patina/system";
 
@@ -41,7 +41,7 @@ export function checkStandalone({ agent, isStandalone, learnFrom, onResult }: St
       return onResult(false);
     }
     if (isAsking || systemNow().monotonicMs < nextCheckMs) return;
-    const peers = agent.members().filter(({ state }) => state === "alive" || state === "suspect");
+    const peers = agent.members().filter(({ state }) => isUpFor("presence", state));
     if (!hasPeerConfirmed) {
       // Without a peer's confirmation, only a region's sole member may trust the setting. Peers that stopped before
       // this worker did may be running again behind a partition.

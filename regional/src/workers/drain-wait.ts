@@ -5,7 +5,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api";
-import { appNameProblem, asAppError } from "@patina/base";
+import { appNameProblem, asAppError, isUpFor } from "@patina/base";
 import { API, urlOf } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type Endpoint, WHOLE_REGION } from "@patina/endpoints";
@@ -101,7 +101,7 @@ function ofMembers({ daemon, worker }: DrainWait): Question[] {
   const path = pathOf(worker);
   const isListing = async (client: PatinaClient): Promise<boolean> =>
     (await client.request<{ drained?: boolean }>(path, { accept: [404] })).drained !== true;
-  const running = daemon.members().filter(({ state }) => state === "alive" || state === "suspect");
+  const running = daemon.members().filter(({ state }) => isUpFor("presence", state));
   return running.map(({ meta }) => ({ api: meta.api, isListing }));
 }
 

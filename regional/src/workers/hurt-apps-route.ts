@@ -4,6 +4,7 @@
  * counts for itself only if the coordinator does not respond.
  */
 import { PatinaClient, serve } from "@patina/api";
+import { coordinatorOf } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
@@ -53,9 +54,10 @@ export function serveHealth(app: Hono, { daemon, workers, detail, endpointRules 
  * respond.
  */
 async function askInCharge(daemon: Daemon): Promise<Answer<typeof API.listHurtApps> | undefined> {
-  const lower = daemon.members().filter(({ state, nodeId }) => state === "alive" && nodeId < daemon.nodeId);
-  if (lower.length === 0) return undefined;
-  const { meta } = lower.reduce((a, b) => (a.nodeId < b.nodeId ? a : b));
-  const client = new PatinaClient(meta.api, { timeoutMs: IN_CHARGE_ANSWERS_MS });
+  const members = daemon.members();
+  const coordinatorId = coordinatorOf(daemon.nodeId, members);
+  const coordinator = members.find(({ nodeId }) => nodeId === coordinatorId);
+  if (coordinator === undefined || coordinatorId === daemon.nodeId) return undefined;
+  const client = new PatinaClient(coordinator.meta.api, { timeoutMs: IN_CHARGE_ANSWERS_MS });
   return client.call(API.listHurtApps, { query: { own: true } }).catch(() => undefined);
 }

@@ -4,7 +4,7 @@
  * "lift" an order is to clear it. In an adoption, a host takes over the machine rows of former hosts that had the same
  * worker name.
  */
-import { AppError, asAppError, ERRORS, type RowWrite } from "@patina/base";
+import { AppError, asAppError, coordinatorOf, ERRORS, type RowWrite } from "@patina/base";
 import { holderAt, type OrderDetails, type OrderKind, removedNodes } from "@patina/endpoints";
 import { deletionOf, type WorkerRow } from "@patina/database";
 import type { HostAgent } from "../machines/host-agent.js";
@@ -40,7 +40,7 @@ export class LifeCycle {
    */
   get isInCharge(): boolean {
     const { nodeId, hasSynced } = this.#daemon;
-    const isFirst = this.#daemon.members().every((it) => it.state !== "alive" || it.nodeId >= nodeId);
+    const isFirst = coordinatorOf(nodeId, this.#daemon.members()) === nodeId;
     return isFirst && hasSynced && this.#workers.cutOffSinceMs === undefined;
   }
 

@@ -4,6 +4,7 @@
  * needs them, because its revocation must reach every agent.
  */
 import { PatinaClient } from "@patina/api/client";
+import { isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Fleet, type FleetAgent, learnApi, mapLimited } from "@patina/operator";
 import { contextUrl } from "../contexts/contexts.js";
@@ -41,7 +42,9 @@ async function membersAt(api: string, region: string): Promise<string[]> {
   learnApi(api, region);
   const { cluster, self, members } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.listMembers);
   if (cluster.name !== region) throw new Error(`${api} belongs to ${cluster.name}`);
-  return [self, ...members].flatMap(({ state, meta }) => (state === "alive" && URL.canParse(meta.api) ? meta.api : []));
+  return [self, ...members].flatMap(({ state, meta }) =>
+    isUpFor("work", state) && URL.canParse(meta.api) ? meta.api : [],
+  );
 }
 
 async function publishedBy(routers: readonly FleetAgent[], region: string): Promise<string[]> {

@@ -4,7 +4,7 @@
  * name, address or node id. Finally, it may be a host that exists only in the operator's fleet directory.
  */
 import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError } from "@patina/base";
+import { AppError, asAppError, isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOfCluster, entranceOf, findRouter, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
 import type { FleetDir, Machine } from "@patina/provisioning";
@@ -113,5 +113,7 @@ async function mayRunUnseen(fleet: Fleet, cluster: string): Promise<boolean> {
 
 export async function isAlive(client: PatinaClient, nodes: readonly { readonly node: string }[]): Promise<boolean> {
   const { self, members } = await client.call(API.listMembers);
-  return [self, ...members].some(({ nodeId, state }) => state === "alive" && nodes.some(({ node }) => node === nodeId));
+  return [self, ...members].some(
+    ({ nodeId, state }) => isUpFor("work", state) && nodes.some(({ node }) => node === nodeId),
+  );
 }

@@ -8,7 +8,7 @@
  *   and evicts those workers in the old region.
  */
 import type { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, must } from "@patina/base";
+import { AppError, asAppError, isUpFor, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { findRegionAgent, type Fleet, isUnreachable, moveMachines, REGISTERED, waitUntil } from "@patina/operator";
 import { quoteName } from "@patina/database";
@@ -177,7 +177,7 @@ async function arrivedWorkers(found: Split): Promise<{ split: Split; workers: st
 async function runningWorkers(client: PatinaClient): Promise<string[]> {
   const { workers } = await client.call(API.listWorkers);
   const { self, members } = await client.call(API.listMembers);
-  const running = [self, ...members].filter(({ state }) => state === "alive" || state === "suspect");
+  const running = [self, ...members].filter(({ state }) => isUpFor("presence", state));
   const nodes = new Set(running.map(({ nodeId }) => nodeId));
   return workers.filter(({ node }) => nodes.has(node)).map(({ worker }) => worker);
 }

@@ -4,7 +4,7 @@
  * two steps: `apply` hides it but keeps its data, and `drop` then erases the data.
  */
 import { PatinaClient } from "@patina/api/client";
-import { AppError, printable } from "@patina/base";
+import { AppError, isUpFor, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { clusterFlag } from "@patina/health";
 import { agentsOf, entranceOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/operator";
@@ -233,7 +233,7 @@ async function bestConnected(agents: readonly FleetAgent[], name: string): Promi
   const asking = agents.slice(0, COMPARED_MAX).map(async (agent) => {
     const client = new PatinaClient(agent.api, { timeoutMs: COMPARE_WITHIN_MS });
     const answer = await client.call(API.listMembers).catch(() => undefined);
-    return { agent, alive: answer?.members.filter(({ state }) => state === "alive").length ?? -1 };
+    return { agent, alive: answer?.members.filter(({ state }) => isUpFor("work", state)).length ?? -1 };
   });
   const best = (await Promise.all(asking)).sort((a, b) => b.alive - a.alive).map(({ agent }) => agent);
   return findAgent([...best, ...agents.slice(COMPARED_MAX)], name);

@@ -6,7 +6,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { expectName, PatinaClient, reachThrough } from "@patina/api/client";
-import { AppError, asAppError, messageOf, must, printable } from "@patina/base";
+import { AppError, asAppError, isUpFor, messageOf, must, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import {
   type Fleet,
@@ -293,7 +293,7 @@ async function clusterAt(api: string, timeoutMs: number, signal?: AbortSignal): 
     some
       .map(({ nodeId, meta }) => ({ name: nameOf(nodeId), api: meta.api }))
       .toSorted((a, b) => a.name.localeCompare(b.name));
-  const up = [self, ...members.filter(({ state }) => state === "alive" || state === "suspect")];
+  const up = [self, ...members.filter(({ state }) => isUpFor("presence", state))];
   const awaited = new Set(setup?.down);
   const down = members.filter(({ nodeId }) => awaited.has(nodeId));
   const [store, routers] = [setup?.checkpoints ?? undefined, setup?.global ?? []];

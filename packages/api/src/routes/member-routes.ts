@@ -3,7 +3,7 @@
  * tell commands which routers and object store this agent uses, so that a command can reach the whole fleet from one
  * agent. The cluster keeps a _roster_ of its members (`enlisted`), and waits for each of them until it is evicted.
  */
-import { AppError } from "@patina/base";
+import { AppError, isUpFor } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
 import { leaseOf } from "../access/middleware.js";
@@ -20,7 +20,7 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     const unheard = agent.enlisted().filter(({ nodeId }) => !known.has(nodeId));
     // `eviction` returns undefined for a node that is no longer on the roster.
     const evicted = members
-      .filter((it) => (it.state === "dead" || it.state === "left") && agent.eviction(it.nodeId) === undefined)
+      .filter((it) => !isUpFor("presence", it.state) && agent.eviction(it.nodeId) === undefined)
       .map(({ nodeId }) => nodeId);
     const routers = agent.fleet.role === "global" ? agent.enlisted() : [];
     const named = routers.flatMap(({ nodeId, worker }) => (worker === null ? [] : [[nodeId, worker] as const]));
@@ -31,7 +31,7 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
   serve(app, API.getFleet, async () => {
     const { role, globalApis, isStandalone, store } = agent.fleet;
     const used = { checkpoints: store?.location.store ?? null, checkpoint_keys: (await store?.keyIds()) ?? [] };
-    const gone = agent.members().filter(({ state }) => state === "dead" || state === "left");
+    const gone = agent.members().filter(({ state }) => !isUpFor("presence", state));
     // The cluster waits for these members until they are evicted.
     const down = gone.map(({ nodeId }) => nodeId).filter((node) => agent.eviction(node) !== undefined);
     const standalone = isStandalone?.() === true ? { standalone: true } : {};
@@ -50,7 +50,7 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
   // If the member returns, it adds itself to the roster again.
   serve(app, API.evictMember, async (c) => {
     const node = c.req.param("node");
-    const isUp = agent.members().some(({ nodeId, state }) => nodeId === node && state === "alive");
+    const isUp = agent.members().some(({ nodeId, state }) => nodeId === node && isUpFor("eviction", state));
     if (isUp || node === agent.nodeId) {
       throw new AppError("bad-request", `member ${node} is alive`, {
         hint: "Stop it first: only a stopped member can be evicted.",

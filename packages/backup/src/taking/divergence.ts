@@ -5,7 +5,7 @@
  * After a divergence, the next checkpoint must be a base (a full checkpoint).
  */
 import type { AgentEvent } from "@patina/replication";
-import { AppError, type NodeId } from "@patina/base";
+import { AppError, isUpFor, type NodeId } from "@patina/base";
 import { isFutureDated } from "@patina/checkpoint";
 import type { RunningAgent } from "../running-agent.js";
 import type { StoreClock } from "../store-clock.js";
@@ -23,7 +23,7 @@ export class Divergence {
   }
 
   onEvent(event: AgentEvent): void {
-    const isGone = event.kind === "member" && (event.member.state === "dead" || event.member.state === "left");
+    const isGone = event.kind === "member" && !isUpFor("presence", event.member.state);
     if (event.kind === "divergence") this.#peers.add(event.peer);
     const isOver =
       (event.kind === "agreed" && this.#peers.delete(event.peer)) ||

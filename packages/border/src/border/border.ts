@@ -9,7 +9,7 @@
  *
  * The class does no I/O: its driver performs the returned effects, and reports their results as inputs.
  */
-import { appNameProblem, type Now, rendezvous, unreachable, usableApi } from "@patina/base";
+import { appNameProblem, isUpFor, type Now, rendezvous, unreachable, usableApi } from "@patina/base";
 import type { PlacementClass, SummaryInput } from "../summary.js";
 import { AuditRounds } from "./audit-rounds.js";
 import { type BorderConfig, checkBorderConfig } from "./config.js";
@@ -269,7 +269,7 @@ export class Border {
 
   /** The node ids of this agent and of all running members. */
   #running(): string[] {
-    const running = this.#view.members().filter(({ state }) => state === "alive" || state === "suspect");
+    const running = this.#view.members().filter(({ state }) => isUpFor("presence", state));
     return [this.#view.nodeId, ...running.map(({ nodeId }) => nodeId)];
   }
 
@@ -307,7 +307,7 @@ export class Border {
   #heartbeat(): void {
     if (!this.#isPublishing || !this.#hasGlobals || this.#kept === undefined) return;
     const { appCount, overflow } = this.#kept.summary;
-    const alive = this.#view.members().filter(({ state }) => state === "alive");
+    const alive = this.#view.members().filter(({ state }) => isUpFor("work", state));
     const all = [this.#view.api, ...alive.map(({ api }) => api)];
     const apis = all.flatMap((api) => usableApi(api) ?? []).slice(0, this.#config.apisMax);
     const highWater = this.#view.regionHighWater();

@@ -10,7 +10,7 @@
  * The rules favour keeping rows. A superfluous row (a "ghost") only costs routers one request, whereas a missing row
  * hides an app. The smaller side of a network partition must not remove apps that only the larger side has.
  */
-import { amongParts, type Hlc, hlcToMs, type IndexParts, type Now, partOf } from "@patina/base";
+import { amongParts, type Hlc, hlcToMs, type IndexParts, isUpFor, type Now, partOf } from "@patina/base";
 import type { IndexRow, PlacementClass, Summary } from "../summary.js";
 import type { BorderConfig } from "./config.js";
 import type { IndexedRow } from "./messages.js";
@@ -143,7 +143,7 @@ export class IndexAudit {
   #seesEnough(): boolean {
     const { view } = this.#parts;
     if (view.hasGaps()) return false;
-    const connected = view.members().filter(({ state }) => state === "alive" || state === "left");
+    const connected = view.members().filter(({ state }) => isUpFor("completeness", state));
     return seesMost(view.voters(), new Set([view.nodeId, ...connected.map(({ nodeId }) => nodeId)]));
   }
 }

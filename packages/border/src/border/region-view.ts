@@ -2,12 +2,12 @@
  * The interface through which the publisher (`Border`) reads its region's members and apps, in order to publish the
  * apps to the global index. The regional agent implements it, so that this package does not depend on the database.
  */
-import type { Hlc } from "@patina/base";
+import { type Hlc, type MemberState } from "@patina/base";
 import type { PlacementClass } from "../summary.js";
 
 export interface RegionMember {
   readonly nodeId: string;
-  readonly state: "alive" | "suspect" | "dead" | "left";
+  readonly state: MemberState;
   /** The URL of its HTTP API. */
   readonly api: string;
 }

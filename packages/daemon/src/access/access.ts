@@ -15,7 +15,7 @@ import {
   type TokenRules,
   useIdentity,
 } from "@patina/api";
-import { AppError, messageOf, type NodeId, type RowWrite } from "@patina/base";
+import { AppError, isUpFor, messageOf, type NodeId, type RowWrite } from "@patina/base";
 import { clusterFlag } from "@patina/health";
 import { type Addressee, authoritiesIn, type Credentials, hostId, portOfUrl, sharedNameOf } from "@patina/security";
 import { TOKENS } from "@patina/database";
@@ -86,7 +86,7 @@ export class Access implements AccessPort {
     const joinTokens = (this.joinTokens = new JoinTokens(table));
     const isJoinToken = (id: string): boolean => joinTokens.list().some((it) => it.id === id);
     const tokens = (this.tokens = new Tokens({ ...table, revocations, host, isJoinToken }));
-    const members = (): number => driver.members().filter(({ state }) => state === "alive").length;
+    const members = (): number => driver.members().filter(({ state }) => isUpFor("work", state)).length;
     const endings = (this.endings = new EndingWatch({ ...table, tokens, joinTokens, members }));
     const onError = (err: unknown): void => log.debug({ err }, "cannot record which credentials are in use");
     this.#stops.push(everySecondsAlone(LOOK_EVERY_SECONDS, async () => endings.look().catch(onError)));

@@ -5,7 +5,7 @@
  * reports itself as not ready.
  */
 import type { Freshness } from "@patina/replication";
-import type { NodeId, Now } from "@patina/base";
+import { isUpFor, type NodeId, type Now } from "@patina/base";
 import { defaultMembershipConfig, type Member } from "@patina/membership";
 
 /** What an agent currently knows about its connections to the other members. */
@@ -71,7 +71,7 @@ export function datagramFault(ways: Ways): string | undefined {
  */
 export function whyCutOff({ self, freshness, members, reachable, now }: Ways): string[] {
   if (!freshness.isStuck || reachable.length > 0) return [];
-  const up = members.filter(({ state }) => state === "alive");
+  const up = members.filter(({ state }) => isUpFor("work", state));
   if (up.every(({ nodeId }) => nodeId > self)) return [];
   const seconds = secondsSince(freshness.staleSinceMs ?? now.monotonicMs, now);
   return [`cut off for ${seconds} s: ${up.length} members are up, and none is connected`];
@@ -88,7 +88,7 @@ export interface Start {
 export function whyUnbelieved({ members, now }: Pick<Ways, "members" | "now">, { boot, hasSeeds }: Start): string[] {
   const aheadMs = boot - now.wallMs;
   if (!hasSeeds || aheadMs <= defaultMembershipConfig.bootAheadMs) return [];
-  if (members.some(({ state }) => state === "alive")) return [];
+  if (members.some(({ state }) => isUpFor("work", state))) return [];
   const ahead = `other members reject this agent: its start number is ${Math.round(aheadMs / 1000)} s ahead of the clock`;
   return [
     `${ahead}. Correct the clock. If it was wrong at the start, the agent restarts once a member has confirmed the time`,

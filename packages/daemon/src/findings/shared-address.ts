@@ -3,6 +3,7 @@
  * copied to several hosts. Members then reach only one of the two agents, and keep declaring the other dead. The result
  * is reported as the finding `shared-address`.
  */
+import { isUpFor } from "@patina/base";
 import type { Member } from "@patina/membership";
 
 /** What this agent has observed about one other member that advertises the same address. */
@@ -50,7 +51,7 @@ export class SharedAddress {
       isRunning: false,
     };
     this.#sharing.set(nodeId, known);
-    const isPresent = state === "alive" || state === "suspect";
+    const isPresent = isUpFor("presence", state);
     known.presentSinceMs = isPresent ? (known.presentSinceMs ?? nowMs) : undefined;
     if (isPresent) known.lastPresentMs = nowMs;
     const isRefuting = incarnation > known.incarnation || boot > known.boot;

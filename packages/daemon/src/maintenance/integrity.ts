@@ -5,7 +5,7 @@
  * class also gives access to the quarantine, which holds replicated changes that could not be applied.
  */
 import { type BucketDocument, type IntegrityPort, PatinaClient, type RepairReport } from "@patina/api";
-import { AppError, messageOf } from "@patina/base";
+import { AppError, isUpFor, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Bucket, BucketRow } from "@patina/database";
 import type { AgentDriver } from "../agent-driver.js";
@@ -87,7 +87,7 @@ export class Integrity implements IntegrityPort {
   async #fetch(table: string, bucket: number): Promise<{ from: string; rows: BucketRow[] }> {
     const tried: string[] = [];
     for (const { state, meta, nodeId } of this.#driver.members()) {
-      if (state !== "alive") continue;
+      if (!isUpFor("work", state)) continue;
       try {
         const client = new PatinaClient(meta.api, { timeoutMs: BUCKET_TIMEOUT_MS });
         return { from: nodeId, rows: rowsOf(await client.call(API.getBucket, { path: { table, bucket } })) };

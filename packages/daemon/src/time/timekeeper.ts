@@ -4,7 +4,7 @@
  * asks at startup, after the host's clock has jumped, after the other members had lost contact with this host, and
  * every ten minutes.
  */
-import { AppError, asAppError, type ClockFault, hlcToMs, Rng, TrustedClock } from "@patina/base";
+import { AppError, asAppError, type ClockFault, hlcToMs, isUpFor, Rng, TrustedClock } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import { defaultMembershipConfig } from "@patina/membership";
 import { type Credentials, MemberTls } from "@patina/security";
@@ -88,7 +88,7 @@ export class Timekeeper {
     parts.driver.onEvent((event) => {
       // Changes with future timestamps can reveal a pause that was so long that the members have forgotten this host.
       if (event.kind === "clock-ahead") this.#wasMissed = true;
-      else if (event.kind !== "synced" && !(event.kind === "member" && event.member.state === "alive")) return;
+      else if (event.kind !== "synced" && !(event.kind === "member" && isUpFor("work", event.member.state))) return;
       this.#pauseMs = 0;
       this.#look(parts);
     });
@@ -133,7 +133,7 @@ export class Timekeeper {
     const isSettled = this.#clock.isConfirmed && fault === undefined && !this.#wasMissed;
     if (this.#isAsking || host.monotonicMs - this.#askedMs < (isSettled ? PAUSE_MS.settled : this.#pauseMs)) return;
     this.#pauseMs = Math.min(PAUSE_MS.max, Math.max(PAUSE_MS.min, 2 * this.#pauseMs));
-    const alive = driver.members().flatMap(({ state, address }) => (state === "alive" ? address : []));
+    const alive = driver.members().flatMap(({ state, address }) => (isUpFor("work", state) ? address : []));
     this.#isAsking = true;
     void this.#ask(alive, credentials(), ANSWER_WITHIN_MS).finally(() => (this.#isAsking = false));
   }

@@ -3,7 +3,14 @@
  * agent. `listeners.ts` implements it. This file also defines the listeners' resource limits and their defaults.
  */
 import type { ApiRequest, Asker, Lease } from "@patina/api";
-import type { Holdings, NodeId, OriginId, Statement, WriteOutcome } from "@patina/base";
+import {
+  type Holdings,
+  type MemberState,
+  type NodeId,
+  type OriginId,
+  type Statement,
+  type WriteOutcome,
+} from "@patina/base";
 
 export interface CorrosionLimits {
   /** The most open connections. They are divided between callers, and a caller over its share gets status 429. */
@@ -60,7 +67,7 @@ export interface Health {
 export interface Peer {
   readonly nodeId: NodeId;
   readonly address: string;
-  readonly state: "alive" | "suspect" | "dead" | "left";
+  readonly state: MemberState;
   readonly incarnation: number;
   /** When the peer started, in Unix ms. */
   readonly boot: number;

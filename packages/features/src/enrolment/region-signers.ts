@@ -3,7 +3,7 @@
  * signer publishes its URL in a replicated record, so a host finds a new signer even if all those that it knew are
  * gone. The record is only a hint: the host still verifies the certificate at that URL.
  */
-import type { RowWrite } from "@patina/base";
+import { isUpFor, type RowWrite } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { hostId } from "@patina/security";
 import { ACCESS_RECORDS, recordDeletion, recordRow, recordsById } from "@patina/database";
@@ -15,7 +15,7 @@ const LOOK_EVERY_SECONDS = 2;
 /** Returns the URLs of the signers that this agent sees as alive and not revoked. */
 export function runningSigners(daemon: Daemon): string[] {
   const { store, access, config } = daemon;
-  const running = new Set(daemon.members().flatMap(({ nodeId, state }) => (state === "alive" ? nodeId : [])));
+  const running = new Set(daemon.members().flatMap(({ nodeId, state }) => (isUpFor("work", state) ? nodeId : [])));
   return [...recordsById(store, SIGNER)].flatMap(([node, { url }]) =>
     running.has(node) && !access.revocations.has(hostId(config.cluster.name, node)) ? url : [],
   );

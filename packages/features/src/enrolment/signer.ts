@@ -10,7 +10,7 @@ import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { TLSSocket } from "node:tls";
-import { AppError, messageOf, must, type NodeId } from "@patina/base";
+import { AppError, isUpFor, messageOf, must, type NodeId } from "@patina/base";
 import type { Daemon, Issued } from "@patina/daemon";
 import { removedNodes } from "@patina/endpoints";
 import {
@@ -267,7 +267,7 @@ function trustOf({ config, credentials, access }: Daemon): Trust {
 }
 
 function isRunning({ state }: { readonly state: string }): boolean {
-  return state === "alive" || state === "suspect";
+  return isUpFor("presence", state);
 }
 
 function callerOf(c: Context): string {

@@ -3,6 +3,7 @@
  * points. The code for both is loaded on the first request. This file also tracks which members' replicas differ from
  * this agent's, and raises the finding `differing-copies`.
  */
+import { isUpFor } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { lazy } from "../on-demand.js";
 import type { ClusterReporter } from "./cluster-reporter.js";
@@ -47,7 +48,7 @@ function watchDifferences(daemon: Daemon): (node: string) => boolean {
   const text = (): string | undefined => {
     for (const node of foundMs.keys()) if (!differs(node)) foundMs.delete(node);
     const peer =
-      foundMs.size === 0 ? undefined : daemon.members().find((it) => it.state === "alive" && differs(it.nodeId));
+      foundMs.size === 0 ? undefined : daemon.members().find((it) => isUpFor("work", it.state) && differs(it.nodeId));
     return (
       peer && `${peer.meta.api} has the same versions as this agent, but different rows, so checkpoints are paused`
     );

@@ -4,7 +4,7 @@
  * name. It is the basis of the cluster report for the dashboard, and of the metric `patina_conditions`. A member is
  * `unwell` if it is dead, stopped or not ready.
  */
-import { hlcToMs } from "@patina/base";
+import { hlcToMs, isUpFor } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { GLOBAL, shellWord } from "@patina/health";
 import type { ClusterReport, WorkerState } from "../overview-documents.js";
@@ -31,7 +31,9 @@ export class Roster {
 
   /** The API URLs of the members that are alive, by node id. */
   get running(): Map<string, string> {
-    return new Map([...this.#members].flatMap(([node, { state, api }]) => (state === "alive" ? [[node, api]] : [])));
+    return new Map(
+      [...this.#members].flatMap(([node, { state, api }]) => (isUpFor("work", state) ? [[node, api]] : [])),
+    );
   }
 
   /** The API of every member, running or not. Undefined for a member that gossip does not know. */
@@ -65,7 +67,7 @@ export class Roster {
   #absenceOf(node: string): { forMs?: number; successor?: string; removal?: string } {
     const { store } = this.#daemon;
     const [departure, namesakes] = [store.members.departure(node), this.#namesakesOf(node)];
-    const successor = namesakes.find((other) => this.#members.get(other)?.state === "alive");
+    const successor = namesakes.find((other) => isUpFor("work", this.#members.get(other)?.state));
     const name = shellWord(store.workers.all().get(node) ?? "");
     // A router without a unique name must be removed by its node id. The command does not accept the `HOST:PORT` that
     // is shown for it.

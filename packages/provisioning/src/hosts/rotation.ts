@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient, useIdentity } from "@patina/api/client";
-import { asAppError, messageOf } from "@patina/base";
+import { asAppError, isUpFor, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import {
@@ -119,7 +119,7 @@ async function enrolledHosts(
       const answer = await client.call(API.listMembers);
       for (const { state, meta } of membersDocument.parse(answer).members) {
         const { host, hostname } = new URL(meta.api);
-        if ((state !== "alive" && state !== "suspect") || known.has(host)) continue;
+        if (!isUpFor("presence", state) || known.has(host)) continue;
         hosts.set(host, { cluster: signer.cluster, name: `${hostname} (enrolled)`, address: hostname, api: meta.api });
       }
       return [];

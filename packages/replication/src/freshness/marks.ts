@@ -11,7 +11,7 @@
  * A member whose proof is overdue is late. `verdict.ts` decides from the late members whether the whole replica is
  * stale. The reasons for this design are in ops/decisions/0062-measure-freshness-by-replication.md.
  */
-import { hlcToMs, type NodeId, type Now, type OriginId, originNode } from "@patina/base";
+import { hlcToMs, isUpFor, type NodeId, type Now, type OriginId, originNode } from "@patina/base";
 import { encodeFrame, type Frame, type Mark, MARKS_MAX } from "@patina/gossip";
 import type { Member } from "@patina/membership";
 import type { AgentConfig } from "../config.js";
@@ -326,7 +326,7 @@ export class Marks {
 
   #kindOf(node: NodeId, { hasEnded }: Watermark): LateMember["kind"] {
     const member = this.#memberOf(node);
-    if (member === undefined || (member.state !== "alive" && hasEnded === true)) return "ended";
+    if (member === undefined || (!isUpFor("work", member.state) && hasEnded === true)) return "ended";
     return this.#askable.has(node) && isUp(member) ? "asked" : "silent";
   }
 

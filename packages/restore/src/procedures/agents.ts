@@ -6,7 +6,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, messageOf } from "@patina/base";
+import { AppError, asAppError, isUpFor, messageOf } from "@patina/base";
 import { claimStore, foreignStore, newestGeneration, type ObjectStore, standingOf } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import {
@@ -86,7 +86,7 @@ export async function runningNodes(running: readonly AskedAgent[]): Promise<Set<
   const entrance = running.find(({ through }) => through !== undefined);
   const seen =
     entrance && (await new PatinaClient(entrance.api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.listMembers));
-  const alive = seen?.members.flatMap(({ nodeId, state }) => (state === "alive" ? nodeId : [])) ?? [];
+  const alive = seen?.members.flatMap(({ nodeId, state }) => (isUpFor("work", state) ? nodeId : [])) ?? [];
   return new Set([...running.map(({ node }) => node), ...alive]);
 }
 

@@ -4,7 +4,7 @@
  * do not list, such as enrolled hosts, which it finds through their peers.
  */
 import { PatinaClient } from "@patina/api/client";
-import { messageOf } from "@patina/base";
+import { isUpFor, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import {
   agentsOfCluster,
@@ -74,7 +74,7 @@ async function ask(
     const { self, members } = await client.call(API.listMembers);
     const { checkpoints, checkpoint_keys: keys, down } = await client.call(API.getFleet);
     for (const { nodeId, state, meta } of members) {
-      if (state === "alive") heard.set(meta.api, true);
+      if (isUpFor("work", state)) heard.set(meta.api, true);
       else if ((state === "suspect" || down.includes(nodeId)) && !heard.has(meta.api)) heard.set(meta.api, false);
     }
     return { ...agent, cluster, node: self.nodeId, store: checkpoints ?? undefined, keys };

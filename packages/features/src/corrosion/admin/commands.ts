@@ -3,7 +3,7 @@
  * `admin-socket.ts` calls `answerTo` for each command. A response is either a list of `Log` and `Json` frames that ends
  * with `Success`, or a single `Error`. Commands that Patina does not support get an error that names the alternative.
  */
-import { asAppError } from "@patina/base";
+import { asAppError, isUpFor } from "@patina/base";
 import { asUuid, shortId } from "../ids.js";
 import type { CorrosionAgent, Peer } from "../ports.js";
 
@@ -88,7 +88,7 @@ async function members(agent: CorrosionAgent): Promise<unknown[]> {
  * dead refutes that itself, and keeps contacting its seeds.
  */
 function rejoin(agent: CorrosionAgent): unknown[] {
-  const alive = agent.peers().filter(({ state }) => state === "alive").length;
+  const alive = agent.peers().filter(({ state }) => isUpFor("work", state)).length;
   return [log(agent, "info", `Members rejoin on their own; other members alive: ${alive}`)];
 }
 

@@ -16,5 +16,5 @@ export function futureStampsFault(
   const { name } = store.cluster;
   const where = name === GLOBAL_CLUSTER ? "--global" : `--region ${name}`;
   const until = new Date(hlcToMs(store.highWater())).toISOString();
-  return `this agent has timestamps from the future, so other agents hold back its writes until ${until}. Once all clocks are right, run \`patina region restore ${where} --from latest --replace\`. See ops/guide/operate/checkpoints.md#stamps-from-the-future`;
+  return `this agent has timestamps from the future, so other agents hold back its writes until ${until}. Once all clocks are right, run \`patina region restore ${where} --from latest --replace\`. See ops/guide/operate/checkpoints.md#timestamps-in-the-future`;
 }

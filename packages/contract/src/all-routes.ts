@@ -53,5 +53,5 @@ export const ROUTES_BY_TOPIC: Readonly<Record<string, Readonly<Record<string, Ro
   Events: { ...eventRoutes, ...timelineRoutes },
   "Between the tiers": tierRoutes,
   Health: healthRoutes,
-  "The web page": pageRoutes,
+  "The dashboard": pageRoutes,
 };

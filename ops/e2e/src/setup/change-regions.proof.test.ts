@@ -78,7 +78,7 @@ test("a region is not retired while it runs, and its retirement can be taken bac
   const events = (await eventsOf(fleet, "global")).filter(({ subject }) => subject === "region syd");
   expect(events).toMatchObject([{ action: "retire" }, { action: "forget" }]);
 
-  await follow(linesOf("Taking a retirement back"));
+  await follow(linesOf("Reverting a retirement"));
   await fleet.host("syd-1").start();
   fleet.machines.revive(last);
   await (await observe()).stop();

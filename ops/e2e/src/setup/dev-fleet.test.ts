@@ -69,7 +69,7 @@ describe("the guide's examples run as printed", () => {
     );
 
   test("the README", needs("curl"), async () => {
-    const { page, terminal } = open("../../README#The three jobs");
+    const { page, terminal } = open("../../README#Register, resolve and restore");
     await terminal.next("npx patina exec");
     expect(await terminal.next("npx patina status")).toMatch(/iad +3 of 3/);
     await terminal.next("npx patina verify");
@@ -118,7 +118,7 @@ describe("the guide's examples run as printed", () => {
   });
 
   test("the first steps", needs("curl"), async () => {
-    const { page, terminal } = open("first-steps#A fleet on your computer");
+    const { page, terminal } = open("first-steps#A fleet on your workstation");
     for (const command of ["exec", "exec", "verify"]) await terminal.next(`npx patina ${command}`);
     expect(await terminal.next("npx patina apps resolve")).toMatch(/fra +shop-2[^]*iad +shop-1/);
     expect(JSON.parse(await terminal.next("curl"))).toMatchObject({ endpoints: [{ id: "shop-2" }, { id: "shop-1" }] });

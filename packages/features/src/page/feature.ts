@@ -1,6 +1,6 @@
 /**
  * Serves the files of the dashboard at routers, and at the workers of a standalone fleet. The feature `overview` serves its data.
- * Manual: ops/guide/operate/monitoring.md#the-web-page.
+ * Manual: ops/guide/operate/monitoring.md#the-dashboard.
  */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";

@@ -157,7 +157,7 @@ test("an operator's restore accepts the loss of a deleted chunk, and the agents 
   await startAndWait();
 
   const restored = await outputOf(fleet.patina("region", "restore", "--region", "iad", "--from", "latest"));
-  expect(restored).toContain("are missing, also revocations");
+  expect(restored).toContain("are missing, including revocations");
   await untilReady();
   await expectRows(fleet, "iad", kept);
   expect(await generationAt(first)).toBe(2);

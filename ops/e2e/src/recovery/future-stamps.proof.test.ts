@@ -85,7 +85,7 @@ test.skipIf(!hasRelease("84c443d")).each([2, YEAR_HOURS])(
       await upgradeAtOnce(fleet, [fleet.host("global-1"), sound]);
       const newcomer = await fleet.install("iad");
       newcomer.launch();
-      await expectFinding(newcomer, "put aside");
+      await expectFinding(newcomer, "rows that the cluster may be missing were saved");
       expect(await aheadMsAt(fleet, newcomer)).toBeLessThan(1000);
       expect(salvageAt(newcomer)).toContain("held-back");
       await outputOf(fleet.patina("salvage", "dismiss", "--region", "iad"));

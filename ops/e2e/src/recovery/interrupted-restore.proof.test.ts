@@ -32,7 +32,13 @@ test("a restore that is killed at each step is finished by the same command, in 
   for (const step of ["asking the agents", "building and checking", '"phase":"prepare"']) await killAt(step, env);
   expect(await generationAt(first)).toBe(1);
   await expectRows(fleet, "iad");
-  for (const step of ["storing it", "opening generation", "telling the agents", "restarts", "waiting for the routers"])
+  for (const step of [
+    "storing it",
+    "opening generation",
+    "telling the agents",
+    "is restarting",
+    "waiting for the routers",
+  ])
     await killAt(step, env);
   await fleet.machines.spread("web", 2, fleet.workers); // A second restore would take these back.
   expect(await outputOf(runPatina(RESTORE, env))).toContain("already in generation 2");

@@ -60,7 +60,7 @@ test("a region without disks and checkpoints starts over, and publishes again", 
   expect(await steps.next("checkpoint list", iad)).not.toContain("g0");
   await fleet.startAgents();
   await write("m2", "after");
-  expect(await steps.next("region readmit", iad)).toContain("iad is generation 3");
+  expect(await steps.next("region readmit", iad)).toContain("iad started generation 3");
   await found("after");
   await until("the index agrees", async () => (await fleet.patina("verify", "--all")).status === 0, 60_000);
   await steps.next("verify");

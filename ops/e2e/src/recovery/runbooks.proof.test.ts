@@ -200,7 +200,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
 
   test("lost-global-tier", async (context) => {
     const { page, judge } = await follow(context);
-    expect(await page.next("region restore --global --from regions")).toContain("global is generation 2");
+    expect(await page.next("region restore --global --from regions")).toContain("global started generation 2");
     await fleet.loseDisks("global");
     await fleet.machines.spread("meanwhile", 1, fleet.workers);
     await fleet.startAgents("global");

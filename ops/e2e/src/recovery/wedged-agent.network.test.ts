@@ -28,7 +28,7 @@ test(
     await fleet.machines.spread("web", 1, [wedged]);
     await block(wedged);
     await until("the agent has ended", () => wedged.failures.length > 0, WITHIN_MS);
-    const [, record = ""] = /^the main thread stood still .* the record is (.*)$/m.exec(wedged.log()) ?? [];
+    const [, record = ""] = /^the main thread was blocked .* the record is (.*)$/m.exec(wedged.log()) ?? [];
     expect((JSON.parse(readFileSync(record, "utf8")) as { stack: string[] }).stack.join()).toContain("endless");
     await fleet.machines.spread("web", 1, [fleet.host("iad-1")]);
     await wedged.ready();

@@ -147,7 +147,7 @@ describe("a rotation", () => {
     await fleet.deliver(await outputOf(fleet.provision("renew", "--out", join(fleet.dir, "machines"))));
     symlinkSync(join(dir, "present"), join(dir, "link"));
     await outputOf(rotate(urlOf("link"), ...keyed(), "--retire"));
-    expect((await rotate("--retire")).stderr).toContain(`${urlOf("present")} opens with key`);
+    expect((await rotate("--retire")).stderr).toContain(`${urlOf("present")} now opens only with key`);
     expect(outcomeOf(await patina(["checkpoint", "list", urlOf("present"), ...keyed()]))).toBe(0);
     expect(outcomeOf(await patina(["checkpoint", "list", urlOf("present"), "--key-file", join(dir, "key")]))).toBe(
       "sealing-key-wrong",

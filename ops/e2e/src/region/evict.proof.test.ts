@@ -33,12 +33,12 @@ test("an evicted member returns under a new id and catches up", { timeout: 90_00
     return members.find(({ nodeId }) => nodeId === self.nodeId)?.state === "dead";
   });
   const evicted = await fleet.patina("members", "evict", self.nodeId.slice(0, 12), "--region", "iad");
-  expect([evicted.status, evicted.stdout]).toEqual([0, `iad gave up ${self.nodeId}\n`]);
+  expect([evicted.status, evicted.stdout]).toEqual([0, `iad evicted ${self.nodeId}\n`]);
   const again = await fleet.patina("members", "evict", self.nodeId, "--region", "iad");
   expect([again.status, again.stderr]).toEqual([3, expect.stringContaining("member-unknown")]);
 
   await victim.start();
-  await until("the member has enlisted again", () => victim.log().includes("it enlists again"));
+  await until("the member has enlisted again", () => victim.log().includes("it rejoins under a new id"));
   await fleet.untilEqual("iad");
   const after = await third.request<{ holdings: object }>("/v1/digest");
   const ownOf = ({ holdings }: { holdings: object }) =>

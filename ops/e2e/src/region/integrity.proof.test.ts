@@ -248,7 +248,7 @@ describe("patina verify", { timeout: 60_000 }, () => {
     expect(differences?.buckets).toMatchObject([{ table: "machines", bucket }]);
     const text = await patina("verify", "--region", "iad");
     expect(text.stdout).toContain(`machines, bucket ${bucket} differs: ${agent(0).name} `);
-    expect(text.stdout).toContain(`unlike most: ${name}: --repair fixes`);
+    expect(text.stdout).toContain(`different from the majority: ${name}: --repair fixes`);
     const underWrites = await whileWriting(() => verify("--within", "1"));
     expect(underWrites.status).toBe(7);
     // During writes, other buckets may differ as well for the whole time, due to replication lag.

@@ -69,7 +69,7 @@ describe("a worker", { timeout: 150_000 }, () => {
     const drained = machinesOn(host);
     for (const which of [["iad-2"], ["--agent", `unix:${host.socket}`]]) {
       expect(await patina("workers", "drain", ...which, "--dry-run")).toMatch(
-        /^1 app runs nowhere else: lone\n1 Consul name would end for callers in iad: lone.service.consul/,
+        /^1 app runs nowhere else: lone\n1 Consul name would stop resolving for clients in iad: lone.service.consul/,
       );
     }
     expect(await patina("workers")).toMatch(/iad +iad-2 +running +yes/);
@@ -203,7 +203,7 @@ test("a region is drained only with --force while apps run nowhere else, and its
   const { status, stderr } = await fleet.patina("region", "drain", "iad", "--force", ...WAIT);
   expect([status, stderr]).toEqual([
     EXIT.ok,
-    expect.stringMatching(/would end for callers in iad: .*web.service.consul/),
+    expect.stringMatching(/would stop resolving for clients in iad: .*web.service.consul/),
   ]);
   expect(await listed("lone")).toEqual([]);
   fleet.machines.die(drained);

@@ -27,7 +27,7 @@ test("an address or a node id ends a worker as its name does", LONG, async () =>
   const planFor = async (...given: readonly string[]): Promise<string> =>
     (await fleet.patina("workers", "remove", ...given, ...IAD, "--revoke", "--force", "--dry-run")).stderr;
   const byName = await planFor("iad-2");
-  expect(byName).toMatch(/off the list[^]*among them 3 machines/);
+  expect(byName).toMatch(/off the list[^]*including 3 machines/);
   expect(await planFor(host.address)).toBe(byName);
   expect(await planFor(node, "--keep-rows")).toMatch(/off the list.*\n.*evict.*\nNothing/);
 

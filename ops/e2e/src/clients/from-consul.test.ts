@@ -201,7 +201,7 @@ test("services in a crash loop hold up no neighbour, also during a reload", need
     await admin("agent/reload");
     await expectLogged(/late is started/, async () => admin("agent/service/register", { Name: "late" }));
     await expectLogged(/late: removed/, async () => admin("agent/service/deregister/late"));
-    expect(registrar.log().slice(length)).not.toMatch(/db is started|(db\/1|web): removed|nothing vouches/);
+    expect(registrar.log().slice(length)).not.toMatch(/db is started|(db\/1|web): removed|lease is not being renewed/);
     await expectLogged(/db is started/, async () => admin("agent/check/deregister/neighbour"));
   } finally {
     isLooping = false;

@@ -291,7 +291,7 @@ test("it vouches only for rows that it has checked, with a steady reason, and no
   await expectRows("pay", `stopped ${ip}:${port} ${FAILING}`);
 
   rmSync(dir, { recursive: true });
-  await expect.poll(output, SOON).toContain("nothing vouches for them");
+  await expect.poll(output, SOON).toContain("their lease is not being renewed");
   // The other source's renewals show that time passes. One of the files' may still be on its way.
   const [files, others] = [of("file").length, of("consul").length];
   await expect.poll(() => of("consul").length, SOON).toBeGreaterThan(others + 2);

@@ -122,7 +122,7 @@ const CASES: readonly Case[] = [
   { command: "checkpoint prune", given: () => IAD, plan: /policy standard/, event: ["iad", "prune"] },
   { command: "checkpoint rotate-key", given: olderKey, plan: /delete the keys/, event: ["global", "rotate-key"] },
   { command: "apps withdraw", given: () => IAD, plan: /remove 0 apps/, event: ["iad", "withdraw"] },
-  { command: "move", given: () => ["--settle", "--abandon"], plan: /give up/, event: ["global", "abandon"] },
+  { command: "move", given: () => ["--settle", "--abandon"], plan: /abandon machines/, event: ["global", "abandon"] },
   restoring("region rollback", "syd", "rollback", "--to", "latest"),
   {
     command: "salvage replay",
@@ -137,8 +137,8 @@ const CASES: readonly Case[] = [
   restoring("global rebuild", "global", "rebuild"),
   { command: "quarantine discard", given: quarantinedChange, plan: /discard version 1/, event: ["syd", "discard"] },
   { command: "members evict", given: stoppedWorker, plan: /evict node/, event: ["iad", "evict"] },
-  { command: "workers remove", given: () => ["iad-3"], plan: /among them 2 machines/, event: ["iad", "remove"] },
-  { command: "revoke host", given: () => ["iad-3", ...IAD], plan: /for good/, event: ["iad", "revoke"] },
+  { command: "workers remove", given: () => ["iad-3"], plan: /including 2 machines/, event: ["iad", "remove"] },
+  { command: "revoke host", given: () => ["iad-3", ...IAD], plan: /permanently/, event: ["iad", "revoke"] },
   { command: "fleet remove", given: () => ["iad-3", ...IAD], plan: /off the list/, event: ["iad", "revoke"] },
   {
     command: "region split",
@@ -150,7 +150,7 @@ const CASES: readonly Case[] = [
   {
     command: "region forget",
     given: () => [...SYD, ...out()],
-    plan: /RUN: syd-1/,
+    plan: /RUNNING: syd-1/,
     event: ["global", "forget"],
     after: addBack,
   },

@@ -128,7 +128,7 @@ test("a write goes to the agent that its address or its worker names, and a mist
     expect(await exec("--worker", name, "DELETE FROM machines WHERE id = ?")).toContain("1 row affected");
   }
   expect((await fleet.patina("exec", "--region", "iad", "--worker", "aid-1", insert)).stderr).toContain(
-    "no agent of a worker aid-1",
+    "no agent for the worker aid-1",
   );
   expect((await fleet.patina("apps", "resolve", "own", "--near", "aid")).stderr).toContain("there is no region aid");
 });

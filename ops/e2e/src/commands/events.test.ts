@@ -50,13 +50,15 @@ test("ordinary writes leave no event; the end of an app and a drain name their t
 });
 
 test("a refused removal is recorded as failed, and a drain that waits is one event", LONG, async () => {
-  await expect(fleet.client("iad-1").call(API.removeWorker, { path: { name: "iad-2" } })).rejects.toThrow("runs");
+  await expect(fleet.client("iad-1").call(API.removeWorker, { path: { name: "iad-2" } })).rejects.toThrow(
+    "is still running",
+  );
   await patina("workers", "drain", "iad-2", "--wait", "--grace", "1ms", "--reason", "new disk \u001b[2J");
   await patina("workers", "resume", "iad-2");
   await fleet.untilEqual("iad");
   const shown = await patina("events", ...IAD, "--limit", "3");
   expect(shown).toMatch(
-    /resume iad-2 +done[^]*drain iad-2 +done +operator \(\S+\) +new disk \\x1b\[2J\n[^]*remove iad-2 .*runs\) +failed/,
+    /resume iad-2 +done[^]*drain iad-2 +done +operator \(\S+\) +new disk \\x1b\[2J\n[^]*remove iad-2 .*is still running\) +failed/,
   );
 });
 
@@ -104,7 +106,7 @@ test("a rollback that is repeated after its agents have followed claims no work"
   await fleet.client("iad-1").transact(["DELETE FROM machines WHERE app = 'shop'"]);
   const again = await patina(...rollback);
   expect([again, await generation(), await count()]).toEqual([
-    expect.stringMatching(/^This run has taken nothing back/),
+    expect.stringMatching(/^This run has reverted nothing/),
     2,
     0,
   ]);

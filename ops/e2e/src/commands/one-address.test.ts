@@ -51,7 +51,7 @@ test("through a worker, the command does what that worker can, and says what it 
   expect(status.stdout).toContain("global has 1 agent that this host cannot reach, so their state is unknown");
   expect([far.status, far.stderr]).toEqual([
     4,
-    expect.stringContaining("this host cannot reach the global tier, which may well run"),
+    expect.stringContaining("this host cannot reach the global tier, which may still be running"),
   ]);
 });
 
@@ -59,7 +59,7 @@ test("through a tunnel, a host that may run is not revoked without --force", LON
   await outputOf(fleet.provision("list"));
   const dir = fleet.env["PATINA_FLEET_DIR"] ?? "";
   const refused = await through("iad-2", "workers", "remove", "global-1", "--global", "--revoke", "--dir", dir);
-  expect([refused.status, refused.stderr]).toEqual([4, expect.stringContaining("global-1 may well run")]);
+  expect([refused.status, refused.stderr]).toEqual([4, expect.stringContaining("global-1 may still be running")]);
   expect((await fleet.client("iad-2").call(API.listRevocations)).revocations).toEqual([]);
 });
 
@@ -76,11 +76,11 @@ test("through a tunnel, a cluster that runs out of reach is neither restored nor
     through("global-1", "region", "restore", ...FRA, "--from", "latest", "--replace", "--dry-run"),
   ]);
   expect(results.map(({ status, stderr }) => [status, stderr])).toEqual([
-    [4, expect.stringContaining("cannot reach global, which may well run")],
-    [4, expect.stringContaining("cannot reach region fra, which may well run")],
-    [2, expect.stringContaining("it answers the routers")],
-    [4, expect.stringContaining("cannot reach fra, which may well run")],
-    [0, expect.stringContaining("restart 1 agent that this host cannot reach and that may RUN")],
+    [4, expect.stringContaining("cannot reach global, which may still be running")],
+    [4, expect.stringContaining("cannot reach region fra, which may still be running")],
+    [2, expect.stringContaining("it responds to the routers")],
+    [4, expect.stringContaining("cannot reach fra, which may still be running")],
+    [0, expect.stringContaining("restart 1 agent that this host cannot reach and that may be RUNNING")],
   ]);
   expect(await fleet.client("global-1").call(API.getPendingRestore)).toEqual({ pending: null });
 });
@@ -108,7 +108,10 @@ test(
 test("a tunnel gives no credential to a server that the fleet's authorities have not certified", LONG, async () => {
   const args = [process.execPath, PATINA, "members", "--addr", tunnels.get("iad-2")?.url ?? ""] as const;
   const other = { PATINA_CA: `${fleet.authority("fra")}/ca.crt`, PATINA_TOKEN: "secret", XDG_CONFIG_HOME: laptop.dir };
-  expect(await laptop.run(args, other)).toMatchObject({ status: 4, stderr: expect.stringContaining("authority") });
+  expect(await laptop.run(args, other)).toMatchObject({
+    status: 4,
+    stderr: expect.stringContaining("the cluster's CA"),
+  });
 });
 
 test("a rollback through one worker keeps the others as members, so their machines stay listed", LONG, async () => {

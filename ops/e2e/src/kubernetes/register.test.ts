@@ -240,7 +240,7 @@ test("a name that could reach into another cluster's rows is refused", async () 
 
 test.each([
   ["--namespace", "Bad NS", "cannot be a namespace's name"],
-  ["--agent", "10.0.0.1:8080", "is no URL"],
+  ["--agent", "10.0.0.1:8080", "is not a URL"],
 ])("%s %s is refused", async (flag, value, reason) => {
   expect((await register("east", flag, value).ended).stderr).toContain(reason);
 });

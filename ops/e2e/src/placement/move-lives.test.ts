@@ -113,10 +113,10 @@ describe("moves", { timeout: 180_000 }, () => {
     const { id } = await start("iad-1/file/web", "iad");
     expect(await fleet.patina("move", id, "--to", "fra-1")).toMatchObject({
       status: 2,
-      stderr: expect.stringContaining("is kept by `patina register` on iad-1"),
+      stderr: expect.stringContaining("is managed by `patina register` on iad-1"),
     });
     const depart = { kind: "depart", note: { number: 1, state: "gone", region: "fra" } };
-    await expect(releasedStep("iad", "anchor", depart)).rejects.toThrow("no row that succeeds it");
+    await expect(releasedStep("iad", "anchor", depart)).rejects.toThrow("no row that replaces it");
     await expectRight();
   });
 

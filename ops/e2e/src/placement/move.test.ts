@@ -142,7 +142,7 @@ test("a token that is missing or only reads stops the move before its first step
   const words = [PATINA, "move", "m-5", "--to", "lhr-1", "--fleet", file];
   for (const token of [undefined, await fleet.token("lhr", "read")]) {
     const { stderr } = await runCommand(process.execPath, words, { ...env, PATINA_TOKEN_LHR: token });
-    expect(stderr).toMatch(/region lhr: this needs the right[^]*PATINA_TOKEN_LHR/);
+    expect(stderr).toMatch(/region lhr: this request needs the \w+ permission[^]*PATINA_TOKEN_LHR/);
   }
   await expectNoneOpen();
 }, 30_000);
@@ -154,7 +154,7 @@ test("a move to a worker or region without traffic warns", async () => {
     await send(`${path}/drain`);
     const { warnings } = await moveRow("m-6", "lhr-1");
     await send(`${path}/resume`);
-    expect(warnings).toEqual([expect.stringMatching(/lhr.*drained.*no list has the machine/)]);
+    expect(warnings).toEqual([expect.stringMatching(/lhr.*drained.*the machine is in no endpoint list/)]);
   }
   expect((await moveRow("m-6", "lhr-1")).warnings).toEqual([]);
 });

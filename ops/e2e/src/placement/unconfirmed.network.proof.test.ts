@@ -115,7 +115,7 @@ describe("one of three workers", { ...needsRealNetwork(), timeout: 300_000 }, ()
 
   test("reaches only the routers and other regions, and its callers go there", async () => {
     fleet.drop([sick], { to: fleet.hosts("iad").slice(1) });
-    await untilSays(status, /reaches a router but no other host of iad, so it sends its callers to other regions/);
+    await untilSays(status, /reaches a router but no other host of iad, so it sends its clients to other regions/);
     await untilSays(async () => srvAt(sick, "web.patina.internal"), "4");
   });
 });

@@ -76,7 +76,7 @@ test(
     expect([...(await indexed())].toSorted()).toEqual(publishable.toSorted());
     await until("the others are reported", async () => (await warnings()).includes("these apps cannot be published"));
     const explained = await fleet.patina("explain", "x".repeat(300), "-o", "json");
-    expect(explained.stdout).toContain("the name has 300 characters, at most 255");
+    expect(explained.stdout).toContain("the name has 300 characters, but the limit is 255");
 
     for (const app of apps) {
       if (appNameProblem(app) !== undefined)

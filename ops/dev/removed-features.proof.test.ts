@@ -33,6 +33,6 @@ test.for([FEATURES.slice(0, HALF), FEATURES.slice(HALF)].map((removed) => ({ rem
     };
     await node("node_modules/typescript/bin/tsc", "-b");
     await node("ops/dev/build/bundle.mjs");
-    expect(await node("ops/cli/bin/patina.js", "tour")).toContain("every step held");
+    expect(await node("ops/cli/bin/patina.js", "tour")).toContain("every step succeeded");
   },
 );

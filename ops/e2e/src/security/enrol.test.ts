@@ -127,14 +127,9 @@ test("name and address have defaults, the token may be in a file or the environm
 });
 
 test.each([
-  [
-    "a signer of another fleet",
-    async () => createAuthority("iad", validity, newNodeId()),
-    true,
-    "of another authority",
-  ],
-  ["a certificate made with a signer's key", async () => signers, true, "of another authority"],
-  ["a worker", async () => root, false, "is no signer"],
+  ["a signer of another fleet", async () => createAuthority("iad", validity, newNodeId()), true, "from another CA"],
+  ["a certificate made with a signer's key", async () => signers, true, "from another CA"],
+  ["a worker", async () => root, false, "is not a signer"],
 ])("%s gets no byte of the token", async (_what, authority, isSigner, text) => {
   const member = { role: "regional", node: newNodeId(), hosts: ["127.0.0.1"], isSigner } as const;
   const { certificate: cert, key } = await issueCertificate(await authority(), member, validity, newNodeId());
@@ -156,10 +151,10 @@ test.each([
 
 test("the signer refuses tokens that have expired, are for other networks, or are not the operator's", async () => {
   const cases = [
-    [await tokenBy(root, { expiresMs: 1 }), "has expired"],
-    [await tokenBy(root, { networks: ["10.0.0.0/8"] }), "calls from 127.0.0.1"],
-    [await tokenBy(signers), "was not signed by the authority"],
-    [await tokenBy({ ...signers, key: keyFileOf(worker, "member.key") }), "was not signed by the authority"],
+    [await tokenBy(root, { expiresMs: 1 }), "expired at"],
+    [await tokenBy(root, { networks: ["10.0.0.0/8"] }), "connects from 127.0.0.1"],
+    [await tokenBy(signers), "was not signed by the CA"],
+    [await tokenBy({ ...signers, key: keyFileOf(worker, "member.key") }), "was not signed by the CA"],
     [token.slice(0, -9), "incomplete"],
   ] as const;
   for (const [wrong, text] of cases)
@@ -169,7 +164,7 @@ test("the signer refuses tokens that have expired, are for other networks, or ar
 test("a token that the region first sees after its end can be extended, as its refusal says", async () => {
   const id = "00000000000000aa";
   const unlisted = { token: await tokenBy(root, { id, expiresMs: 1 }), name: signer.name };
-  await expect(apply(unlisted)).rejects.toMatchObject(refusal("join-token-refused", "has expired"));
+  await expect(apply(unlisted)).rejects.toMatchObject(refusal("join-token-refused", "expired at"));
   const isListed = async (): Promise<boolean> =>
     (await signer.client.call(API.listTokens)).join_tokens?.some((it) => it.id === id) === true;
   await until("the token is listed", isListed);
@@ -290,9 +285,9 @@ test("mistakes are named", async () => {
   const closed = `https://${host.ip}:${new URL(host.api).port}`;
   const cases = [
     [() => host.join(signer.api), 2, "needs a join token"],
-    [() => host.join(signer.api.replace("https", "http"), "--token", token), 2, "no https:// URL"],
+    [() => host.join(signer.api.replace("https", "http"), "--token", token), 2, "not an https:// URL"],
     [() => host.join(closed, "--token", token, "--wait", "0"), 4, "does not answer"],
-    [() => enrol(signer, signer, token), 1, "joins with its file"],
+    [() => enrol(signer, signer, token), 1, "joins with its join bundle"],
     [() => fleet.patina("fleet", "token", "global"), 2, "only workers enrol"],
     [() => fleet.patina("fleet", "token", "iad", "--network", "10.0.0.0"), 2, "10.1.0.0/16"],
   ] as const;

@@ -59,7 +59,7 @@ test("a restore keeps what a revoked host had stored before, and puts its later 
       else await member.loseDisk().then(async () => member.start());
       expect(await machineIds(member)).toEqual(["early"]);
       expect(salvageAt(member)).toContain('"late"');
-      await expectFinding(member, "put aside");
+      await expectFinding(member, "rows that the cluster may be missing were saved");
     }
   });
 });
@@ -78,7 +78,7 @@ test("an enrolled host that has missed a rotation says so, and its writes count 
     await rotate(fleet);
     await signer.restart();
     absent.launch();
-    await expectFinding(absent, "its authority was replaced");
+    await expectFinding(absent, "its CA was replaced");
     await expect.poll(async () => (await fetch(`${absent.plainApi}/readyz`)).status, SOON).toBe(503);
     await untilStoredBy(absent);
     await absent.stop();

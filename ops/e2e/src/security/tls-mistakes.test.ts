@@ -37,8 +37,8 @@ test(
     const [authority] = (await shown(join(ca, "ca.crt"))).certificates;
     const [member] = (await shown(memberPathsIn(out).cert)).certificates;
     expect([status, member?.valid_until]).toEqual([0, authority?.valid_until]);
-    expect(stderr).toContain(`good until ${member?.valid_until.slice(0, 10)}`);
-    expect((await issue("--days", "7", "--renew")).stderr).not.toContain("good until");
+    expect(stderr).toContain(`valid only until ${member?.valid_until.slice(0, 10)}`);
+    expect((await issue("--days", "7", "--renew")).stderr).not.toContain("valid only until");
   },
 );
 
@@ -49,7 +49,7 @@ test("an expired authority issues no certificates", { timeout: 60_000 }, async (
   writeFileSync(join(ca, "ca.key"), expired.key);
   const { status, stderr } = await issue();
   expect([status, existsSync(out)]).toEqual([1, false]);
-  expect(stderr).toMatch(/the authority expired[^]*--replace/);
+  expect(stderr).toMatch(/the CA expired[^]*--replace/);
 });
 
 test("a directory without data is not taken for a new node", { timeout: 60_000 }, async () => {
@@ -78,12 +78,12 @@ test(
     expect((await issue()).stderr).toMatch(/ca.key is missing[^]*--replace/);
     const [old] = (await shown(crt)).certificates;
     const { status, stderr } = await tls("ca", ca, "--cluster", "ams", "--replace");
-    expect([status, stderr.includes("trusts the old one too")]).toEqual([0, true]);
+    expect([status, stderr.includes("trusts the old CA too")]).toEqual([0, true]);
     expect((await shown(crt)).certificates[1]?.fingerprint).toBe(old?.fingerprint);
     expect((await issue()).status).toBe(0);
     renameSync(crt, `${crt}.lost`);
     const anew = await tls("ca", ca, "--cluster", "ams", "--replace");
-    expect([anew.status, anew.stderr.includes("trusts the old one too")]).toEqual([0, false]);
+    expect([anew.status, anew.stderr.includes("trusts the old CA too")]).toEqual([0, false]);
     expect((await shown(crt)).certificates).toHaveLength(1);
   },
 );

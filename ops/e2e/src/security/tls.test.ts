@@ -184,7 +184,7 @@ describe("in a running fleet", { timeout: 120_000 }, () => {
     await whole();
   });
 
-  /** Follows "Replacing an authority" in ops/guide/operate/keys.md. */
+  /** Follows "Replacing a CA" in ops/guide/operate/keys.md. */
   test("a region's authority is replaced, and the global tier never loses sight of the region", async () => {
     const routers = fleet.hosts("global");
     const lost: string[] = [];
@@ -299,7 +299,7 @@ describe("an agent with invalid security settings", { timeout: 60_000 }, () => {
     [
       "with both keys and `insecure`",
       (toml: string) => toml.replace(/^keyring/m, "insecure = true\nkeyring"),
-      "at once",
+      "cannot be combined with gossip.tls or gossip.keyring",
     ],
     ["with missing files", (toml: string) => toml.replace("member.key", "no.key"), "gossip.tls.key"],
     [

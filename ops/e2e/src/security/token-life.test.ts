@@ -69,7 +69,7 @@ test("revoking a person shows her tokens, and keeps the chosen ones, also throug
   expect((await fleet.patina(...revoke, ...IAD, "--keep", "0123")).stderr).toContain("nothing was revoked");
   const { status, stderr } = await fleet.patina(...revoke, ...IAD, "--keep", `${scheduler},${drainer}`);
   expect(status, stderr).toBe(0);
-  for (const line of [`keep token ${scheduler} (write) scheduler`, `end token ${laptop} (operate) laptop`])
+  for (const line of [`keep token ${scheduler} (write) scheduler`, `revoke token ${laptop} (operate) laptop`])
     expect(stderr).toContain(line);
   await untilAccepted(tokens, [true, true, false]);
   await outputOf(extend(scheduler, "300d"));

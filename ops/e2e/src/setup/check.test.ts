@@ -101,7 +101,7 @@ const BROKEN: readonly (readonly [string, (config: Config) => void | Promise<voi
       const { keyring, ...tls } = memberPathsIn(dir);
       Object.assign(config.gossip, { keyring, tls });
     },
-    /certificate: it has expired/,
+    /certificate: it expired at/,
   ],
   [
     "a certificate without the advertised name",
@@ -148,7 +148,7 @@ const BROKEN: readonly (readonly [string, (config: Config) => void | Promise<voi
       mkdirSync(dir, { recursive: true });
       config.api["authorities"] = dir;
     },
-    /access: .*routers are refused/,
+    /access: .*routers are rejected/,
   ],
 ];
 

@@ -69,7 +69,7 @@ async function useSharedHost(): Promise<void> {
   await site.eventually("ssh root@iad-3.internal patina status", /iad +3 of 3/);
   await host.run("patina workers drain --self && patina workers resume --self");
   const write = `curl -s --unix-socket /var/lib/patina/global/api.sock --json '["SELECT 1"]' http://localhost/v1/transactions`;
-  expect(await host.run(write)).toContain("this needs the right write");
+  expect(await host.run(write)).toContain("this request needs the write permission");
   await host.run("systemctl reload patina-regional@iad patina-global");
   await untilWell();
   expect(await host.run("journalctl --quiet --identifier patina-global")).not.toBe("");

@@ -65,9 +65,9 @@ test("mistakes are named, and change nothing", { timeout: 60_000 }, async () => 
     [["fleet", "remove", "iad", "nobody"], 3, "no host nobody"],
     [["fleet", "list", "--dir", join(dir, "none")], 5, "patina fleet init"],
     [["join", file, ...places, "--register", "--dokcer"], 2, "unknown option '--dokcer'"],
-    [["join", join(dir, "g"), ...places, "--register", "--docker"], 2, "a global host has no services"],
+    [["join", join(dir, "g"), ...places, "--register", "--docker"], 2, "a router has no services"],
     [["join", join(dir, "none")], 1, "patina fleet add"],
-    [["join", join(fleet, "authorities/iad/keyring.json")], 1, "is no host file"],
+    [["join", join(fleet, "authorities/iad/keyring.json")], 1, "is not a join bundle"],
   ];
   for (const [args, status, text] of cases) {
     const result = await patina(...args);

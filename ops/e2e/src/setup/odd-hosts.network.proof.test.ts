@@ -25,7 +25,7 @@ test("with Debian's line for each host's own name", { ...needsRealNetwork(...PRO
     writeFileSync(join(dir, "hosts"), names.replace(`${ip} ${name}.internal`, `127.0.1.1 ${name}.internal ${name}`));
   }
   await followFirstSteps(site);
-  expect(site.fleet.host("fra-1").log()).toContain("fra-1.internal is 127.0.1.1 here");
+  expect(site.fleet.host("fra-1").log()).toContain("fra-1.internal resolves to 127.0.1.1 here");
 });
 
 test(

@@ -72,6 +72,6 @@ describe("a worker's units", { ...needsSystemdHosts(), timeout: LONG_MS }, () =>
     expect(await logged("-t patina-regional -p warning")()).not.toContain('"level":30');
     await host.attempt(`systemctl restart ${AGENT} || systemctl stop ${AGENT}`);
     await expect.poll(logged("-t patina-regional -p err"), SOON).toMatch(/^config-invalid: /m);
-    await expect.poll(logged("-t patina-register -p warning"), SOON).toContain("cannot vouch");
+    await expect.poll(logged("-t patina-register -p warning"), SOON).toContain("cannot renew the lease");
   });
 });

@@ -173,7 +173,7 @@ test("a row that ended the process is skipped by later starts until it changes",
   expect(() => write(first.rib, placement("web", "standby"))).toThrow("the process ends here");
   for (let starts = 0; starts < 3; starts++) {
     const { rib } = start();
-    expect(rib.quarantine.list()).toMatchObject([{ app: "web", reason: "the process ended while taking this row" }]);
+    expect(rib.quarantine.list()).toMatchObject([{ app: "web", reason: "the process exited while applying this row" }]);
     expect([classes(rib, "web"), classes(rib, "other")]).toEqual([[], ["iad serving"]]);
   }
   const { rib } = start();

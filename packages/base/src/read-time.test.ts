@@ -49,6 +49,6 @@ test.each(["2027-02-29T00:00:00Z", "2027-04-31 00:00+02", "2027-13-01"])("%s is 
 });
 
 test("an agent does not guess its caller's time zone", () => {
-  expect(() => readTime("2026-12-28 09:15", { nowMs })).toThrow("does not say its time zone");
+  expect(() => readTime("2026-12-28 09:15", { nowMs })).toThrow("does not include a time zone");
   expect(readTime("2h", { nowMs })).toEqual({ atMs: nowMs - 7_200_000, ageMs: 7_200_000 });
 });

@@ -65,7 +65,8 @@ test("pages of any size have every machine once, and started ones come first", (
 });
 
 test("a token that no page has returned is refused", () => {
-  for (const after of ["x", "", "AAAA"]) expect(() => listInstances(store, "app-1", 1, after)).toThrow("no token");
+  for (const after of ["x", "", "AAAA"])
+    expect(() => listInstances(store, "app-1", 1, after)).toThrow("not a valid page token");
 });
 
 test.each([0, 1, 3, 4, 10])("a scan of %i machines has the rows of the list, in pages of at most three", (count) => {

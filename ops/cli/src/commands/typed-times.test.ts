@@ -56,7 +56,7 @@ test.each([
   "2026-12-29 19:33-19:40",
   "29 junk 2026 19:33",
 ])("%s is refused", (text) => {
-  expect(() => timeArgument(text)).toThrow("It is a time such as");
+  expect(() => timeArgument(text)).toThrow("It must be a time such as");
 });
 
 test.each([
@@ -83,6 +83,6 @@ test.each(["latest", "regions", "0000000001-20261229T144413Z-d0-0123abcd"])("%s 
 test("a time of day that is about to come selects no checkpoint of yesterday", () => {
   const zone = new Date().getUTCHours() < 12 ? 0 : -12; // Keeps the next hour within the same day.
   const soon = `${new Date(Date.now() + (zone + 1) * 3_600_000).toISOString().slice(11, 16)} UTC${zone === 0 ? "" : zone}`;
-  expect(() => checkpointArgument(soon)).toThrow("has not come yet");
+  expect(() => checkpointArgument(soon)).toThrow("is still in the future");
   expect(Date.now() - Date.parse(checkpointArgument(`yesterday ${soon}`))).toBeGreaterThan(22 * 3_600_000);
 });

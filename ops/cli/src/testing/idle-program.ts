@@ -19,7 +19,7 @@ export async function parsed(words: readonly string[]): Promise<Parsed> {
   for (const command of commandsIn(program)) {
     const silent = (): void => undefined;
     command.configureOutput({ writeErr: silent, writeOut: silent, outputError: silent }).action(() => {
-      const needsCluster = command.options.some(({ description }) => description === "of this region");
+      const needsCluster = command.options.some(({ description }) => description === "the region to work on");
       found = { needsCluster, path: pathOf(command), args: command.processedArgs, flags: command.optsWithGlobals() };
     });
   }

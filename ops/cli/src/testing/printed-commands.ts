@@ -8,7 +8,7 @@ const CLUSTER_EXPRESSION = /^(where|clusterFlag\(.*\))$/;
 const COMMAND =
   /`(?:sudo |npx )?(patina [^`]+)`|(?:^ *|: +)(?:sudo |npx )?(patina [a-z](?:"[^"]*"|.)*?)(?=[.,;] |\.?$| {2})/gm;
 /** As in "the file that `patina fleet add` wrote". */
-const MENTION = /\b(of|by|that|what|before) $/;
+const MENTION = /\b(of|from|by|that|what|before|added with|even if) $/;
 
 interface Node {
   readonly type?: string;

@@ -29,7 +29,7 @@ test("the text names the five that end first, and keeps a name on one line", () 
   }));
   const text = endingsText(endings, "global", 1) ?? "";
   expect(text).toMatch(
-    /^the token t1 of "a\\nb" expired .*extend t1 --global.* t2 .* expires .* t5 .*; 2 more end soon$/,
+    /^the token t1 of "a\\nb" expired .*extend t1 --global.* t2 .* expires .* t5 .*; 2 more expire soon$/,
   );
   expect(endingsText([], "iad", 0)).toBeUndefined();
 });

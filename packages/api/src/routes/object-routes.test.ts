@@ -96,7 +96,7 @@ test("with on_error=continue the answer lists the invalid lines, up to a limit, 
     left_out: 1,
   });
   expect(await send("stop", '{"id":1}\n[2]')).toMatchObject({ status: 400, line: 2, committed_lines: 1 });
-  expect(await send("ignore", '{"id":1}')).toMatchObject({ status: 400, hint: "It is stop or continue." });
+  expect(await send("ignore", '{"id":1}')).toMatchObject({ status: 400, hint: "It must be stop or continue." });
   expect(await send("continue", '{"id":1}', {})).toMatchObject({ status: 400, code: "bad-request" });
 });
 

@@ -22,7 +22,7 @@ beforeEach(() => {
 test("no checkpoint is taken until every live peer has the same rows again, and the next delta needs a newer base", () => {
   expect([divergence.isSound(0), divergence.refuse()]).toEqual([true, undefined]);
   for (const event of [differs("a"), differs("b"), memberIs("a", "dead")]) divergence.onEvent(event);
-  expect(() => divergence.refuse()).toThrow("member b has the same versions but other rows");
+  expect(() => divergence.refuse()).toThrow("member b has the same versions but different rows");
   nowMs = 2000;
   divergence.onEvent({ kind: "agreed", peer: "b", isAgain: true });
   divergence.refuse();

@@ -106,7 +106,7 @@ const days = (n: number): string => `<Expiration><Days>${n}</Days></Expiration>`
 test.each([
   [days(30), "advice", "rule old deletes objects after 30 days"],
   [days(7), "advice", "after 7 days"],
-  [days(6), "bad", "can take the newest checkpoint"],
+  [days(6), "bad", "can destroy the newest checkpoint"],
   [`<Filter><Prefix>v1/iad/img</Prefix></Filter>${days(1)}`, "bad", "after 1 days"],
   [`<Filter><Prefix>logs/</Prefix></Filter>${days(1)}`, "good", "no lifecycle rule"],
   [`<Filter><Tag><Key>a</Key><Value>b</Value></Tag></Filter>${days(1)}`, "good", "no lifecycle rule"],

@@ -109,7 +109,11 @@ describe("a damaged checkpoint is refused by name and changes nothing", () => {
   const damages: readonly { what: string; change: (stored: Uint8Array) => Uint8Array | undefined; got: RegExp }[] = [
     { what: "missing", change: () => undefined, got: /is missing/ },
     { what: "cut short", change: (stored) => stored.subarray(0, stored.length - 1), got: /got \d+ bytes/ },
-    { what: "flipped in one bit", change: (stored) => stored.with(99, (stored[99] ?? 0) ^ 4), got: /unpack|sha256/ },
+    {
+      what: "flipped in one bit",
+      change: (stored) => stored.with(99, (stored[99] ?? 0) ^ 4),
+      got: /decompressed|sha256/,
+    },
     { what: "something else", change: () => random, got: /got 49 bytes/ },
   ];
 

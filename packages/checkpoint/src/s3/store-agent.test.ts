@@ -133,7 +133,7 @@ test.each<[Record<string, string>, string, RegExp | undefined]>([
   [{ HTTPS_PROXY: "http://ops:pa#ss@proxy:3128" }, AWS, /^HTTPS_PROXY is ignored.*%23/],
   [{ https_proxy: "ops:12/ss@proxy:3128" }, AWS, /^https_proxy is ignored.*%2F/],
   [{ HTTPS_PROXY: "socks5://ops:pass@proxy:1080" }, AWS, /^HTTPS_PROXY is ignored.*no HTTP proxy/],
-  [{ HTTPS_PROXY: "proxy:port" }, AWS, /^HTTPS_PROXY is ignored.*no URL/],
+  [{ HTTPS_PROXY: "proxy:port" }, AWS, /^HTTPS_PROXY is ignored.*not a URL/],
   [{ ALL_PROXY: "http://proxy:3128" }, AWS, /^ALL_PROXY is ignored.* bucket\.s3\.eu-central-1\.amazonaws\.com /],
   [
     { http_proxy: "http://proxy:3128" },

@@ -114,7 +114,7 @@ test("a role's endpoint that is down is an outage, also for a store that is open
   const store = openObjectStore(url, { s3Limits: { attempts: 1 } });
   const thrown: unknown = await store.list("").catch((error: unknown) => error);
   expect([thrown, failureOf(thrown)]).toMatchObject([
-    { code: "object-store-no-credentials", message: expect.stringContaining("has supplied them before") as string },
+    { code: "object-store-no-credentials", message: expect.stringContaining("has stopped supplying them") as string },
     "outage",
   ]);
   isUp = true;

@@ -150,7 +150,7 @@ describe("a main thread that is blocked", { timeout: 60_000 }, () => {
     const found = record(b);
     expect((found["stack"] as string[]).join("\n")).toMatch(/^spinUntil .*agent\.mjs:\d+$/m);
     expect(found["wedgedMs"]).toBeGreaterThan(2500);
-    expect(b.lines.some((line) => line.startsWith("the main thread stood still"))).toBe(true);
+    expect(b.lines.some((line) => line.startsWith("the main thread was blocked"))).toBe(true);
   });
 
   test("for good, inside SQLite: the record says so", async () => {

@@ -84,7 +84,7 @@ describe("a new certificate", () => {
   test("that has expired does not replace a valid one, but does replace an expired one", async () => {
     await start();
     put(await pair(-2 * HOUR_MS, -HOUR_MS));
-    expect(await after(1)).toEqual([expect.stringContaining("it has expired at")]);
+    expect(await after(1)).toEqual([expect.stringContaining("it expired at")]);
     expect([watch.status().areFilesGood, expiries]).toEqual([false, []]);
     await after(61 * DAY_MS); // Neither certificate is valid now, so the files decide.
     expect([watch.status().areFilesGood, expiries]).toEqual([true, [-HOUR_MS]]);
@@ -106,13 +106,13 @@ describe("a warning about a certificate", () => {
   test("comes even if the clock was ahead at the start", async () => {
     now = { monotonicMs: 0, wallMs: WALL + 730 * DAY_MS };
     await start();
-    expect(told.splice(0)).toEqual([over, expect.stringContaining("error an authority has expired")]);
+    expect(told.splice(0)).toEqual([over, expect.stringContaining("error a CA has expired")]);
     expect([await after(1, WALL), await after(31 * DAY_MS), await after(30 * DAY_MS)]).toEqual([[], [soon], [over]]);
   });
 
   test("covers the authority as well as the member", async () => {
     await start(await pair(-HOUR_MS, 380 * DAY_MS));
-    const authoritySoon = expect.stringContaining("warn an authority expires soon");
+    const authoritySoon = expect.stringContaining("warn a CA expires soon");
     expect(await after(375 * DAY_MS)).toEqual([soon, authoritySoon]);
   });
 

@@ -15,5 +15,5 @@ test("messages are the same wherever the stream is cut", () => {
 
 test("compressed and damaged requests are refused", () => {
   expect(() => new FrameReader().take(Buffer.from([1, 0, 0, 0, 0]))).toThrow("compressed");
-  expect(() => decodeRequest(Buffer.from([0x12, 0x7f, 1]))).toThrow("no DiscoveryRequest");
+  expect(() => decodeRequest(Buffer.from([0x12, 0x7f, 1]))).toThrow("not a valid DiscoveryRequest");
 });

@@ -26,7 +26,7 @@ test.each([
   ["B: secret\n", {}, {}, 'iad.env:1: there is no "="'],
   ["set B=secret\n", {}, {}, "iad.env:1: the name is not valid"],
   ['B="secret\nA=1\n', { B: "secret\nA=1\n" }, { B: "secret\nA=1\n" }, "iad.env:1: the quote in B"],
-  ["B=$secret\n", { B: "$secret" }, { B: "$secret" }, "iad.env:1: systemd replaces no $"],
+  ["B=$secret\n", { B: "$secret" }, { B: "$secret" }, "iad.env:1: systemd does not expand $"],
 ])("%j has its line named, and not its value", (text, variables, meant, finding) => {
   const file = read(text);
   expect([file.variables, file.meant]).toEqual([variables, meant]);
@@ -46,7 +46,7 @@ test.each([
 test("what only the shell has for the store is named", () => {
   const shell = { https_proxy: "a", AWS_ACCESS_KEY_ID: "b", HOME: "/root" };
   expect(onlyInShell(shell, { HTTPS_PROXY: "a" }, "iad.env")).toMatchObject([
-    { text: expect.stringContaining("this shell has AWS_ACCESS_KEY_ID, and iad.env has not") },
+    { text: expect.stringContaining("this shell has AWS_ACCESS_KEY_ID, but iad.env does not") },
   ]);
   expect(onlyInShell({ HOME: "/root" }, {}, "iad.env")).toEqual([]);
 });

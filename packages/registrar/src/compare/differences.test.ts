@@ -49,7 +49,7 @@ test.each<[Partial<Instance>[], Partial<Instance>[], RegExp]>([
 test.each([
   ["m", {}, "the node is external"],
   ["N", { docker: "running" }, "has no registrar with --from-consul"],
-  ["n", { consul: "silent" }, "has ended, or cannot read Consul"],
+  ["n", { consul: "silent" }, "has stopped, or cannot read Consul"],
   ["n", { consul: "running" }, "token may not read it"],
 ])("an absent instance, with the worker %s and %j", (worker, registrars, wanted) => {
   expect(found([{}], [], [{ worker, registrars }])).toContain(wanted);

@@ -45,5 +45,5 @@ test("a service that no row can stand for is reported, and holds up no other", (
 });
 
 test.each(["ftp://h", "me:secret@h:8500", "h:port"])("CONSUL_HTTP_ADDR=%s is refused", (CONSUL_HTTP_ADDR) => {
-  expect(() => new ConsulApi({ CONSUL_HTTP_ADDR })).toThrow("CONSUL_HTTP_ADDR is no address");
+  expect(() => new ConsulApi({ CONSUL_HTTP_ADDR })).toThrow("CONSUL_HTTP_ADDR is not a valid address");
 });

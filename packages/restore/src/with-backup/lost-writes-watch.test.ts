@@ -191,9 +191,9 @@ describe("a member that only the store connects with another", () => {
     removeOther();
     await region.member.maintain(5000);
     expect(fault()).toContain(REMEDY);
-    expect(fault()).not.toContain("revoked by now");
+    expect(fault()).not.toContain("has since been revoked");
     revokeOther();
-    expect(fault()).toContain("revoked by now");
+    expect(fault()).toContain("has since been revoked");
   });
 
   test("reports nothing for one that has only taken checkpoints, however many were taken here", async () => {

@@ -69,7 +69,7 @@ describe("credentials", () => {
       ["gossip.tls.cert: it holds no certificate", { ...pair, ca, certificate: pair.key }],
       ["gossip.tls.key: it is not the key", { ...pair, ca, key: other.key }],
       ["gossip.tls.key: ", { ...pair, ca, key: "no key" }],
-      ["gossip.tls.cert: none of the authorities", { ...pair, ca: impostor.certificate }],
+      ["gossip.tls.cert: none of the CAs", { ...pair, ca: impostor.certificate }],
       ["gossip.tls.cert: it does not name a member", { ca, ...authority }],
     ];
     for (const [message, texts] of cases) {
@@ -95,7 +95,9 @@ describe("credentials", () => {
 
   test("an authority is opened with its own key only, and a member's certificate is refused", () => {
     expect(openAuthority(authority, "here").cluster).toBe("iad");
-    expect(() => openAuthority({ ...authority, key: pair.key }, "here")).toThrow("the key is not the certificate's");
-    expect(() => openAuthority(pair, "here")).toThrow("here is not an authority of a cluster");
+    expect(() => openAuthority({ ...authority, key: pair.key }, "here")).toThrow(
+      "the key does not match the certificate",
+    );
+    expect(() => openAuthority(pair, "here")).toThrow("here is not the CA of a Patina cluster");
   });
 });

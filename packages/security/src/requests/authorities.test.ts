@@ -37,8 +37,8 @@ const BAD: readonly [what: string, text: string, problem: string][] = [
   ["is cut off", iad.certificate.slice(0, 200), "contains no complete certificate"],
   ["is cut off in its second certificate", iad.certificate.repeat(2).slice(0, -100), "is it being copied?"],
   ["is damaged", iad.certificate.replace(/MI.{30}/, "MI"), "iad.crt: "],
-  ["has a member's certificate", iad.certificate + member.certificate, "more than authority certificates"],
-  ["has another cluster's authority", fra.certificate, "an authority of fra, not of iad"],
+  ["has a member's certificate", iad.certificate + member.certificate, "a certificate that is not a CA"],
+  ["has another cluster's authority", fra.certificate, "the CA of fra, not of iad"],
 ];
 
 test.each(BAD)(

@@ -44,7 +44,7 @@ describe("a signed request", () => {
     const syd = await issuer.pair(await issuer.authority("syd"), { node: NODE });
     const impostor = await issuer.pair(await issuer.authority("iad"), { node: NODE });
     for (const pair of [syd, impostor]) {
-      const refused = { refused: expect.stringContaining("no authority that is known") };
+      const refused = { refused: expect.stringContaining("not signed by a known CA") };
       expect(await verify(await signRequest(pair, request, NOW))).toMatchObject(refused);
     }
   });

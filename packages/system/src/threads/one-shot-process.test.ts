@@ -45,7 +45,7 @@ test("the work runs in another process, which has ended when the answer comes", 
 test("an error or a death fails only its own request", async () => {
   const work = new OneShotProcess(program, "drilling");
   await expect(work.run("throws")).rejects.toMatchObject({ code: "store-failed", message: "no luck" });
-  await expect(work.run("dies")).rejects.toThrow("drilling failed: its process ended with SIGKILL");
+  await expect(work.run("dies")).rejects.toThrow("drilling failed: its process exited with SIGKILL");
   expect(await work.run("next")).toBe("next");
 });
 

@@ -16,5 +16,5 @@ test("a channel lasts while it is asked, and closes once when it is not", async 
   }
   expect(closings).toEqual([]);
   await vi.advanceTimersByTimeAsync(60_000);
-  expect(closings).toEqual([expect.stringContaining("may have a link")]);
+  expect(closings).toEqual([expect.stringContaining("a WebSocket can be tried again")]);
 });

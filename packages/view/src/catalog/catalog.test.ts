@@ -70,7 +70,7 @@ test("a silent region keeps its machines for a while, then counts as lost, and r
 test("a region beyond the limit is refused, gives its room back, and is tried again later", async () => {
   fleet.place("fra", "c", "c", "d", "e");
   await fleet.clock.run(1000);
-  expect(catalog.gaps()).toEqual([expect.stringContaining("takes 4 machines")]);
+  expect(catalog.gaps()).toEqual([expect.stringContaining("holds at most 4 machines")]);
   fleet.place("iad", "x", "x", "y");
   await fleet.clock.run(1000);
   expect(catalog.apps()).toEqual(["a", "b", "x"]);

@@ -110,3 +110,10 @@ test("a list is limited only by its bytes, and only its first wrong item is desc
   expect(refused).toMatchObject({ code: "bad-request" });
   expect(refused.detail?.length).toBeLessThan(500);
 });
+
+test("a load with an invalid parameter does not keep its slot", async () => {
+  const app = routes({ loadsMax: 1 });
+  const invalid = await app.request(`${URL}?types=nonsense`, { method: "PUT", headers: STREAM, body: '{"id":1}' });
+  expect(invalid.status).toBe(400);
+  expect((await put(app, '{"id":2}')).status).toBe(200);
+});

@@ -137,7 +137,6 @@ class Loads {
         hint: "Wait for one of them, or ask another agent.",
       });
     }
-    this.#running.push(share);
     const { apps } = leaseOf(c).caller;
     const load = new BulkLoad({
       table: c.req.param("table") ?? "",
@@ -148,6 +147,7 @@ class Loads {
       onError,
     });
     const said = (): Written => ({ ...report(load, onError), actor_id: this.#agent.origin });
+    this.#running.push(share);
     try {
       await load.run(chunksOf(c, limits.idleMs));
       return said();

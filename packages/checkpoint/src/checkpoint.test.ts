@@ -13,7 +13,7 @@ import type { Progress } from "./progress.js";
 import { takeCheckpoint } from "./taking/take.js";
 import { fetchContent } from "./restoring/fetch-content.js";
 import { sampleFacts, writeSampleImage } from "./testing/sample.js";
-import { verifyCheckpoint } from "./restoring/verify.js";
+import { markUnrestorable, verifyCheckpoint } from "./restoring/verify.js";
 
 const LIMITS = { chunkBytes: 64 * 1024, concurrency: 4 };
 let scratch = "";
@@ -86,6 +86,14 @@ describe("taking a checkpoint", () => {
     await objects.delete(key);
     expect((await verifyCheckpoint(objects, "iad", manifest.id, { data: false })).findings).toEqual([]);
     expect(await obsoleteDamageMarks(objects, "iad")).toEqual([expect.stringContaining("/damaged/")]);
+  });
+
+  test("the marker of an unrestorable checkpoint is kept for as long as the checkpoint exists", async () => {
+    const { id } = await take();
+    await markUnrestorable(objects, "iad", id);
+    expect(await obsoleteDamageMarks(objects, "iad")).toEqual([]);
+    await objects.delete(manifestKey("iad", id));
+    expect(await obsoleteDamageMarks(objects, "iad")).toEqual([expect.stringContaining(id)]);
   });
 
   test("missing chunks and damaged manifests are not marked", async () => {

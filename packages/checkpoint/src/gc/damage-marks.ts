@@ -8,7 +8,7 @@
  */
 import { canonicalBytes } from "../manifest/canonical-json.js";
 import type { Finding } from "../manifest/damage.js";
-import { chunkOfDamagedKey, damagedKey, damagedPrefix } from "../manifest/keys.js";
+import { damagedKey, damagedPrefix, objectOfDamagedKey } from "../manifest/keys.js";
 import type { ObjectStore } from "../object-store.js";
 
 /**
@@ -23,13 +23,13 @@ export async function markDamaged(objects: ObjectStore, cluster: string, finding
 }
 
 /**
- * Returns the keys of markers whose chunk has been deleted. They must go, or a new chunk with that name would seem
- * damaged.
+ * Returns the keys of markers whose chunk or checkpoint has been deleted. They must go, or a new chunk with that name
+ * would seem damaged.
  */
 export async function obsoleteDamageMarks(objects: ObjectStore, cluster: string): Promise<string[]> {
   const spent: string[] = [];
   for (const { key } of await objects.list(damagedPrefix(cluster))) {
-    if ((await objects.head(chunkOfDamagedKey(cluster, key))) === undefined) spent.push(key);
+    if ((await objects.head(objectOfDamagedKey(cluster, key))) === undefined) spent.push(key);
   }
   return spent;
 }

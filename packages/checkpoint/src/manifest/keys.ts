@@ -112,9 +112,10 @@ export function damagedKey(cluster: string, key: string): string | undefined {
   return key.startsWith(prefix) ? `${damagedPrefix(cluster)}${key.slice(prefix.length)}.json` : undefined;
 }
 
-/** Returns the key of the chunk that a damage marker refers to. */
-export function chunkOfDamagedKey(cluster: string, key: string): string {
-  return chunkPrefix(cluster) + key.slice(damagedPrefix(cluster).length).replace(/\.json$/, "");
+/** Returns the key of the object that a damage marker refers to: a chunk, or the manifest of an unrestorable checkpoint. */
+export function objectOfDamagedKey(cluster: string, key: string): string {
+  const name = key.slice(damagedPrefix(cluster).length).replace(/\.json$/, "");
+  return name.startsWith("m/") ? manifestKey(cluster, name.slice("m/".length)) : chunkPrefix(cluster) + name;
 }
 
 export function trashPrefix(cluster: string): string {

@@ -68,7 +68,7 @@ export class RecentChanges {
 
   #dropWithin(from: number, to: number): void {
     for (let oldest = this.#order[this.#first]; oldest !== undefined; oldest = this.#order[this.#first]) {
-      if (oldest.start < from || oldest.start >= to) return;
+      if (oldest.start < from || oldest.start >= to) break;
       this.#order[this.#first++] = undefined;
       const { origin, version } = oldest;
       const changes = must(this.#byOrigin.get(origin), "an origin's changes");

@@ -26,7 +26,7 @@ export function addressIn(text: string): Address | undefined {
 }
 
 export function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || host.startsWith("127.");
+  return host === "localhost" || host === "::1" || /^127(\.\d+){1,3}$/.test(host);
 }
 
 /** Converts `::ffff:a.b.c.d`, which is how a dual-stack socket reports an IPv4 address, back to `a.b.c.d`. */

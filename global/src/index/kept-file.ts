@@ -30,6 +30,7 @@ export class KeptFile<T> {
     try {
       return this.#schema.parse(JSON.parse(text));
     } catch (cause) {
+      this.#text = undefined; // An invalid file must fail at every read, or it would seem to have been fixed.
       const why = cause instanceof z.ZodError ? z.prettifyError(cause) : messageOf(cause);
       throw new AppError("config-invalid", `${this.path} is invalid: ${why}`, {
         cause,

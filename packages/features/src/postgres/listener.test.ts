@@ -88,6 +88,8 @@ test.each<[string, unknown[], unknown[][]]>([
     [],
     [[Date.UTC(2026, 2, 1, 10, 0, 30) / 1000]],
   ],
+  ["SHOW TIME ZONE", [], [["UTC"]]],
+  ["SET application_name = 'repeatable-job'", [], []],
   ["SHOW server_version", [], [["14.0"]]],
   ["-- ping", [], []],
   ["SELECT current_setting('server_version_num')::int/100", [], [["1400"]]],

@@ -61,10 +61,16 @@ export function commandsOf(sql: string): Command[] {
     open.last = token;
     open.hasTo ||= token.kind === "word" && token.value === "to";
     open.parameters = Math.max(open.parameters, token.kind === "parameter" ? Number(token.value) : 0);
-    open.wantsOneSnapshot ||= /^(REPEATABLE|SERIALIZABLE)/i.test(token.value);
+    open.wantsOneSnapshot ||= /^(REPEATABLE( READ)?|SERIALIZABLE)$/i.test(token.value);
   }
   return outlines.length === 0 ? [{ kind: "empty" }] : outlines.map((outline) => commandOf(sql, outline));
 }
+
+/** The settings of `SHOW TRANSACTION ISOLATION LEVEL` and `SHOW TIME ZONE`, by their first word. */
+const SPELLED_OUT_SETTINGS = new Map([
+  ["transaction", "transaction_isolation"],
+  ["time", "TimeZone"],
+]);
 
 function commandOf(sql: string, { first, second, last, parameters, wantsOneSnapshot, hasTo }: Outline): Command {
   const tag = first.kind === "word" ? TAGS.get(first.value.toUpperCase()) : undefined;
@@ -75,7 +81,7 @@ function commandOf(sql: string, { first, second, last, parameters, wantsOneSnaps
     return { kind: "session", tag: tag === "ROLLBACK" && hasTo ? "ROLLBACK TO" : tag, name: last.value };
   }
   if (first.value === "show" && second?.kind === "word") {
-    const name = second.value === "transaction" ? "transaction_isolation" : second.value;
+    const name = SPELLED_OUT_SETTINGS.get(second.value) ?? second.value;
     return { kind: "query", sql: `SELECT current_setting('${name}') AS ${quoteName(name)}`, parameters: 0 };
   }
   if (parameters <= PARAMETERS_MAX) return { kind: "query", sql: sql.slice(first.start, last.end), parameters };

@@ -214,9 +214,11 @@ function instancesText(regions: PlacementDocument["regions"]): string {
       const { worker } = row;
       return reason === undefined ? worker : `${typeof worker === "string" ? worker : ""} (${reason})`;
     };
-    return instances
+    const listed = instances
       .slice(0, INSTANCES_SHOWN)
       .map((row) => [region, row["id"], row["state"], shown(row), row["address"]]);
+    const omitted = instances.length - listed.length;
+    return omitted === 0 ? listed : [...listed, [region, `and ${omitted} more (-o json lists all)`, "", "", ""]];
   });
   return rows.length === 0 ? "" : `\n${renderTable(["region", "machine", "state", "worker", "address"], rows)}`;
 }

@@ -58,9 +58,11 @@ export function addHandoff(program: Command): void {
       if (table === undefined || key.length === 0)
         return handoff.error(`error: missing required argument '${table === undefined ? "table" : "key"}'`);
       const { region } = options;
-      return options.claim === true && region !== undefined
-        ? claim(table, key, { ...options, region })
-        : handOver(table, key, options);
+      if (options.claim !== true) return handOver(table, key, options);
+      if (region !== undefined) return claim(table, key, { ...options, region });
+      throw new AppError("bad-request", "a claim needs --region", {
+        hint: "patina handoff TABLE KEY --claim --region REGION",
+      });
     });
   withCommon(handoff.command("list", { hidden: true }))
     .option("--region <region>", "list only this region (default: all regions)")

@@ -4,7 +4,7 @@
  * two steps: `apply` hides it but keeps its data, and `drop` then erases the data.
  */
 import { PatinaClient } from "@patina/api/client";
-import { AppError, isUpFor, printable } from "@patina/base";
+import { AppError, durationMs, isUpFor, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { clusterFlag } from "@patina/health";
 import { agentsOf, entranceOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/operator";
@@ -105,7 +105,7 @@ async function drop(names: readonly string[], options: SchemaFlags): Promise<voi
   )
     return;
   const answer = await client.call(API.dropHidden, { body: names });
-  const adopted = await waitForAll(agents, answer, Number(options.wait) * 1000);
+  const adopted = await waitForAll(agents, answer, waitMs(options));
   print(options.output, { ...answer, adopted }, () => {
     return `${pc.green("dropped")} ${names.join(", ")} as version ${answer.version}, adopted by ${adopted.length} of ${agents.length} agents\n`;
   });
@@ -171,7 +171,7 @@ async function apply(files: readonly string[], options: SchemaFlags): Promise<vo
   note(planText(answer).trimEnd());
   const reached = agents.filter(({ through }) => through !== undefined);
   if (reached.length > 0) note(`This host reaches only one agent of ${name}. The others get the schema from that one.`);
-  const adopted = await waitForAll(reached.length > 0 ? reached : agents, answer, Number(options.wait) * 1000);
+  const adopted = await waitForAll(reached.length > 0 ? reached : agents, answer, waitMs(options));
   print(options.output, { ...answer, adopted }, () => {
     return `${pc.green("applied")} version ${answer.version}, adopted by ${adopted.length} of ${agents.length} agents of ${name}\n`;
   });
@@ -237,4 +237,12 @@ async function bestConnected(agents: readonly FleetAgent[], name: string): Promi
   });
   const best = (await Promise.all(asking)).sort((a, b) => b.alive - a.alive).map(({ agent }) => agent);
   return findAgent([...best, ...agents.slice(COMPARED_MAX)], name);
+}
+
+/** Accepts `30` as well as `30s`. The schema has been changed by now, so an unreadable value only causes a warning. */
+function waitMs({ wait }: { readonly wait: string }): number {
+  const ms = durationMs(wait) ?? Number(wait) * 1000;
+  if (!Number.isNaN(ms)) return ms;
+  note(`${pc.yellow("warning")} --wait ${printable(wait)} is not a number of seconds, so the command does not wait`);
+  return 0;
 }

@@ -8,7 +8,7 @@ import type { CommonOptions } from "./options.js";
 
 /** The suggested commands that take `--fleet` and `--addr`. Others work on files, or on the host that runs them. */
 const ON_FLEET =
-  /^patina (apps|events|members|move|query|quarantine|region|salvage|schema|status|timeline|token|verify|workers|checkpoint (create|doctor|info|list|verify))\b/;
+  /^patina (apps|events|members|move|query|quarantine|region(?! add)|salvage|schema|status|timeline|token|verify|workers|checkpoint (create|doctor|info|list|verify))\b/;
 
 type FleetFlags = Pick<CommonOptions, "fleet" | "addr">;
 
